@@ -30,8 +30,16 @@ constexpr std::uint32_t kFirstUidOfAgents = std::uint32_t{1} << 31;
 constexpr std::string_view kAgentSeparator = ": ";
 
 // If several machines or pods share an agent's name, it can be followed by this separator and the
-// name of the instance. That name is unverified, and serves only for display.
+// name of the instance. That name is unverified.
 constexpr char kInstanceSeparator = '/';
+constexpr std::size_t kAgentAndInstanceBytesMax = 2 * kAgentNameBytesMax + 1;
+
+// Whether the text has the form NAME or NAME/INSTANCE.
+inline bool names_agent_machine(std::string_view text) {
+  const std::size_t end = text.find(kInstanceSeparator);
+  return is_agent_name(text.substr(0, end)) &&
+         (end == std::string_view::npos || is_agent_name(text.substr(end + 1)));
+}
 
 // Bans share a record with the members and the rules.
 constexpr std::size_t kAgentBansMax = 128;

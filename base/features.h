@@ -194,6 +194,16 @@ inline constexpr Feature shared_format_hold{12, 1, "a cluster-wide format hold"}
 // A program can end its own minimum hold while it has the lock.
 inline constexpr Feature own_hold_ends{13, 12, "early ends of minimum holds"};
 
+// One holder's locks form one failure, a lockspace can retain locks after an exception, and
+// recovery requests pass the waiters [safety rules 126 to 128].
+inline constexpr Feature whole_failures{13, 12, "locks that are retained after an exception"};
+
+// The failure of a cold start has a fencing stage [safety rule 106].
+inline constexpr Feature cold_fencing{13, 1, "fencing after a cold start"};
+
+// A confirmation of fencing covers one instance of an agent [safety rule 104].
+inline constexpr Feature instance_fencing{13, 12, "confirmations for one instance of an agent"};
+
 // The daemon lists the programs that use an outdated library.
 inline constexpr Feature old_clients{1, 12, "lists of outdated clients"};
 

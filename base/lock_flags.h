@@ -74,6 +74,16 @@ inline constexpr LockFlags ranged = 0x100000;
 // In a release, it says that the holder may have lost the lock [safety rule 102].
 inline constexpr LockFlags lost = 0x400000;
 
+// In a release, it says that the holder's work has failed while the lock was valid. Together with
+// `lost`, it retains the lock whatever the options of its lockspace [safety rule 127].
+inline constexpr LockFlags aborted = 0x4;
+
+// In a release, it says that more locks of the same failure will follow [safety rule 126].
+inline constexpr LockFlags more = 0x2;
+
+// These two need feature::whole_failures.
+inline constexpr LockFlags of_whole_failures = aborted | more;
+
 // The table sets these, and no request can carry them [safety rules 101, 105, 106].
 inline constexpr LockFlags retained = 0x200000;  // The lock is an orphan of a failure.
 inline constexpr LockFlags recovery = 0x800000;  // A recovery request has asked for the lock.
@@ -106,6 +116,11 @@ bool legal_request(LockMode mode, LockFlags flags, std::uint16_t slots);
 bool legal_conversion(LockMode from, LockMode to, LockFlags flags);
 bool legal_conversion(LockFlags flags);  // As far as one can tell without the mode that it is from.
 bool legal_release(LockFlags flags);
+
+// Whether a release with these flags reports a possible loss.
+constexpr bool reports_loss(LockFlags flags) {
+  return (flags & (lock_flag::lost | lock_flag::aborted)) == lock_flag::lost;
+}
 
 // "NOQUEUE|VALBLK", with the names of libdlm; empty for none.
 std::string to_text(LockFlags flags);

@@ -17,11 +17,15 @@ struct RetainingLockspace {
   std::string name;
   bool dead_writers = false;  // The write locks of a process that dies are retained too.
   bool repair = false;        // Retained locks wait for a program that repairs the data.
+  bool exceptions = false;    // Write locks are retained if an exception ends their work.
+
+  bool grown() const { return exceptions; }
 
   static void fields(auto& io, auto& v) {
     io.name("name", v.name, AccessRule::kLockspaceBytesMax);
     io("dead_writers", v.dead_writers);
     io("repair", v.repair);
+    if (io.grown()) io("exceptions", v.exceptions);
   }
 
   friend bool operator==(const RetainingLockspace&, const RetainingLockspace&) = default;
@@ -33,7 +37,7 @@ enum class FailureCause : std::uint8_t {
   stopped = 1,     // Its lease ran out after an orderly stop of its daemon.
   revoked = 2,     // An administrator revoked its session.
   evicted = 3,     // A forced leave ended its session.
-  died = 4,        // It exited without releasing its locks.
+  died = 4,        // It exited without releasing its locks, or aborted its work.
   cold_start = 5,  // The cluster has forgotten the locks.
 };
 

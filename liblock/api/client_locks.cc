@@ -342,7 +342,7 @@ lock_outcome Client::as_held(RequestId acquire, int error) const {
 // The destructors of C++ guards pass FORCE. That flag matters only for a lock that waits or
 // converts, and the machine never gives back such a lock in this way.
 bool Client::give_back_lent(const lock_grant& grant, LockFlags flags) {
-  return (flags & ~base::lock_flag::force) == 0 &&
+  return (flags & ~(base::lock_flag::force | base::lock_flag::aborted)) == 0 &&
          machine_.give_back_lent(read_clocks(), RequestId{grant.id});
 }
 

@@ -31,6 +31,7 @@ lock_failure public_failure(const protocol::FailureInfo& from) {
   failure.pid = from.pid;
   copy_text(from.lockspace, failure.lockspace, sizeof failure.lockspace);
   copy_text(from.label, failure.label, sizeof failure.label);
+  copy_text(from.instance, failure.instance, sizeof failure.instance);
   if (from.agent.starts_with(base::kCallerPrefix)) {
     copy_text(from.agent.substr(base::kCallerPrefix.size()), failure.caller, sizeof failure.caller);
   } else {

@@ -76,7 +76,7 @@ int lock_retention(lock_client* client, const char* lockspace, lock_retention_in
     if (const int error = liblock::read_retention(client, name, retention)) return error;
     lock_retention_info found{};
     for (const auto& [mark, in_effect] : retention.marks)
-      found = {sizeof found, 1, mark.dead_writers, mark.repair, in_effect};
+      found = {sizeof found, 1, mark.dead_writers, mark.repair, in_effect, mark.exceptions};
     liblock::write_sized(found, info);
     return 0;
   });
@@ -142,7 +142,8 @@ int lock_fencing_ticket(lock_client* client, uint64_t* ticket) {
 
 int lock_confirm_fencing(lock_client* client, uint32_t node, const char* agent, uint64_t ticket) {
   return guarded(client, [&] {
-    const bool names_one = agent == nullptr ? node != 0 : node == 0 && base::is_agent_name(agent);
+    const bool names_one =
+        agent == nullptr ? node != 0 : node == 0 && base::names_agent_machine(agent);
     if (!names_one) {
       return client->client.refuse(LOCK_ERROR_INVALID,
                                    "Give either the id of a node or a valid agent name.");

@@ -37,11 +37,12 @@ LockRequest adoption_of(const lock_retained& lock) {
 }
 
 Repair::~Repair() {
-  for (std::size_t i = released_; i < locks_.size(); ++i)
-    lock_release_with_async(client_, &locks_[i].lock.grant, LOCK_FLAG_RETAIN, nullptr, nullptr,
+  const auto abandon = [this](const lock_grant& grant) {
+    lock_release_with_async(client_, &grant, LOCK_FLAG_RETAIN | LOCK_FLAG_ABORT, nullptr, nullptr,
                             nullptr);
-  for (const Claim& claim : claims_)
-    lock_release_with_async(client_, &claim.grant, LOCK_FLAG_RETAIN, nullptr, nullptr, nullptr);
+  };
+  for (std::size_t i = released_; i < locks_.size(); ++i) abandon(locks_[i].lock.grant);
+  for (const Claim& claim : claims_) abandon(claim.grant);
 }
 
 int Repair::begin() {

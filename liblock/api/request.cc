@@ -25,6 +25,7 @@ static_assert(LOCK_FLAG_TRY == base::lock_flag::no_queue);
 static_assert(LOCK_FLAG_NOTIFY == base::lock_flag::notify);
 static_assert(LOCK_FLAG_FORCE == base::lock_flag::force);
 static_assert(LOCK_FLAG_RETAIN == base::lock_flag::lost);
+static_assert(LOCK_FLAG_ABORT == base::lock_flag::aborted);
 static_assert(LOCK_FLAG_RECOVERY == base::lock_flag::recovery);
 static_assert(LOCK_RANGE_END == base::Range::kEnd);
 static_assert(LOCK_NOTE_OTHER_MODE == base::grant_note::other_mode);

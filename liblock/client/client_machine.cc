@@ -164,6 +164,8 @@ void ClientMachine::flush() {
     auto* release = std::get_if<protocol::Release>(&message);
     if (release != nullptr && !connection_.knows(base::feature::retention))
       release->flags &= ~base::lock_flag::lost;
+    if (release != nullptr && !connection_.knows(base::feature::whole_failures))
+      release->flags &= ~base::lock_flag::of_whole_failures;
     connection_.send(message);
   }
   if (common_.requests.releases_lost_lock() && !common_.requests.all_sent())
@@ -430,7 +432,8 @@ void ClientMachine::close(Instant now) {
   begin(now);
   if (common_.closing) return;
   const bool tell = open() && session_.id();
-  const bool lost = has_unreleased_loss() && !MUTANT("client_close_hides_loss");
+  const bool lost = (has_unreleased_loss() || common_.requests.has_unsent_abort()) &&
+                    !MUTANT("client_close_hides_loss");
   if (tell) connection_.send(protocol::Close{lost && connection_.knows(base::feature::retention)});
   common_.closing = true;
   grants_.clear();

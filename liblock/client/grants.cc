@@ -2,12 +2,15 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
+
 namespace liblock {
 
-Granted Grants::add(const protocol::Reply& granted, base::Range range) {
+Granted Grants::add(const protocol::Reply& granted, std::string_view lockspace, base::Range range) {
   const bool cached = (granted.notes & base::grant_note::under_right) != 0;
   Grant grant(granted.token, granted.mode, range);
   grant.under_right = cached;
+  if (!cached) grant.place = failed_work_.add(lockspace);
   (cached ? cached_ : held_).emplace(granted.request, grant);
   const protocol::GrantNotes notes = granted.notes & base::grant_note::all;
   return {granted.request, granted.token, granted.mode, notes, granted.value, range};
@@ -19,15 +22,19 @@ const Grant* Grants::find(RequestId acquire) const {
   return found == held_.end() ? nullptr : &found->second;
 }
 
-void Grants::erase(RequestId acquire) {
+LockFlags Grants::erase(RequestId acquire) {
   auto node = cached_.extract(acquire);
   if (node.empty()) node = held_.extract(acquire);
-  if (!node.empty() && node.mapped().given_up) --given_up_;
+  if (node.empty()) return 0;
+  if (node.mapped().given_up) --given_up_;
+  const bool awaits_more = failed_work_.remove(node.mapped().place);
+  return awaits_more && !MUTANT("client_omits_more") ? base::lock_flag::more : 0;
 }
 
 void Grants::clear() {
   held_.clear();
   cached_.clear();
+  failed_work_ = {};
   given_up_ = 0;
 }
 

@@ -6,12 +6,14 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/lock_flags.h"
 #include "liblock/client/common.h"
+#include "liblock/client/failed_work.h"
 
 namespace liblock {
 
@@ -29,6 +31,7 @@ class Grant {
   void convert(base::Token token, base::LockMode mode, base::Range range) {
     Grant converted(token, mode, range);
     converted.given_up = given_up;
+    converted.place = place;
     *this = converted;
   }
   void demote() { convert(token_, base::LockMode::nl, range_); }
@@ -62,6 +65,8 @@ class Grant {
   // The program has stopped its work for fear of a loss. Grants::give_up_all() sets this.
   bool given_up = false;
 
+  FailedWork::Place place;
+
  private:
   base::LockMode mode_{};
   unsigned heard_ = 0;  // A bit for each mode.
@@ -73,10 +78,18 @@ class Grants {
  public:
   explicit Grants(Common& common) : common_(common) {}
 
-  Granted add(const protocol::Reply& granted, base::Range range = {});
+  // A lock from the client's own cache needs no lockspace.
+  Granted add(const protocol::Reply& granted, std::string_view lockspace = {},
+              base::Range range = {});
   const Grant* find(RequestId acquire) const;
   Grant* find(RequestId acquire) { return const_cast<Grant*>(std::as_const(*this).find(acquire)); }
-  void erase(RequestId acquire);
+
+  // Returns lock_flag::more if the release of this lock needs it.
+  LockFlags erase(RequestId acquire);
+
+  // The work under this lock has failed [safety rule 126].
+  void fail(const Grant& grant) { failed_work_.fail(grant.place); }
+
   void clear();
   std::size_t size() const { return held_.size() + cached_.size(); }
 
@@ -113,6 +126,7 @@ class Grants {
   std::map<RequestId, Grant> cached_;
   std::map<RequestId, Grant> held_;  // All other locks.
   std::size_t given_up_ = 0;
+  FailedWork failed_work_;
   std::set<RequestId> lost_;
   std::optional<protocol::Deadlock> deadlock_;  // The latest report, until its reply arrives.
 

@@ -85,7 +85,8 @@ bool Locks::full(std::size_t more) const {
 
 base::Result<RequestId, CallError> Locks::release(RequestId acquire, LockFlags flags,
                                                   const std::optional<ValueBlock>& value) {
-  if (!base::legal_release(flags & ~base::lock_flag::lost)) return base::error(CallError::invalid);
+  constexpr LockFlags kAboutFailure = base::lock_flag::lost | base::lock_flag::aborted;
+  if (!base::legal_release(flags & ~kAboutFailure)) return base::error(CallError::invalid);
   if (grants_.take_lost(acquire)) return base::error(CallError::lost);
   const bool force = (flags & base::lock_flag::force) != 0;
   ReleaseCommand release{{acquire, Token{}, flags, value}, false, true};
@@ -94,15 +95,16 @@ base::Result<RequestId, CallError> Locks::release(RequestId acquire, LockFlags f
     if (grant->conversion) conversions_.end(*grant, Failure::cancelled);
     release.token = grant->token();
     release.under_right = grant->under_right;
-    if (grant->given_up) release.flags |= base::lock_flag::lost;
-    grants_.erase(acquire);
+    if (grant->given_up) release.flags = (flags & ~kAboutFailure) | base::lock_flag::lost;
+    if (grant->given_up || (flags & base::lock_flag::aborted) != 0) grants_.fail(*grant);
+    release.flags |= grants_.erase(acquire);
   } else {
     Caller* caller = common_.requests.caller_of(acquire);
     if (!force || caller == nullptr || *caller != Caller::waits) {
       return base::error(CallError::not_held);
     }
     common_.tell(Failed{common_.requests.first_id(acquire), Failure::cancelled, "", {}});
-    release.flags = (flags & ~base::lock_flag::lost) | flags_to_withdraw(acquire);
+    release.flags = (flags & ~kAboutFailure) | flags_to_withdraw(acquire);
     take_back(acquire, acquire);
     release.waited = true;
   }
@@ -179,12 +181,13 @@ void Locks::on_outcome(const protocol::Reply& reply, AcquireCommand& command) {
     const Caller caller = command.caller;
     const base::Range range = command.range;
     const bool adopted = command.adopts.has_value();
+    const std::string lockspace = std::move(command.lockspace);
     common_.requests.resolve(id);
     // Nobody is told of a grant unless its lease is live as we speak: the word may have waited for
     // us longer than the lease was [safety rule 12].
     const bool live = session_.live() || MUTANT("client_grant_without_recheck");
     if (live && caller == Caller::waits) {
-      common_.tell(grants_.add(reply, range));
+      common_.tell(grants_.add(reply, lockspace, range));
       if (adopted) grants_.find(id)->adopted = true;
       return grants_.tell_early_blocks(id);
     }
@@ -229,7 +232,8 @@ void Locks::finish_all(RequestId first) {
   if (all && session_.live() && command.caller == Caller::waits) {
     GrantedAll told;
     for (std::size_t i = 0; i < command.parts.size(); ++i)
-      told.parts.push_back(grants_.add(*command.outcomes[i], command.parts[i].range));
+      told.parts.push_back(
+          grants_.add(*command.outcomes[i], command.parts[i].lockspace, command.parts[i].range));
     common_.tell(std::move(told));
     for (const auto& outcome : command.outcomes) grants_.tell_early_blocks(outcome->request);
     return;
@@ -344,6 +348,8 @@ void Locks::lose(const std::vector<RequestId>& acquires) {
   }
   std::vector<LostLock> lost;
   lost.reserve(acquires.size());
+  // A lock that stays valid may be held for ever, so no repair waits for it.
+  const bool loses_all = acquires.size() == grants_.size();
   for (const RequestId request : acquires) {
     Grant& grant = *grants_.find(request);
     const bool writes = grant.mode() == base::LockMode::ex || grant.mode() == base::LockMode::pw;
@@ -351,8 +357,9 @@ void Locks::lose(const std::vector<RequestId>& acquires) {
                             (writes ? base::lock_flag::invalidate_value : 0) |
                             (MUTANT("client_release_hides_loss") ? 0 : base::lock_flag::lost);
     if (grant.conversion) conversions_.end(grant, Failure::lost);
-    lost.push_back({request, grant.token(), flags, grant.adopted});
-    grants_.erase(request);
+    if (loses_all) grants_.fail(grant);
+    LostLock& one = lost.emplace_back(LostLock{request, grant.token(), flags, grant.adopted});
+    one.flags |= grants_.erase(request);
   }
   common_.requests.add_lost(std::move(lost));
 }

@@ -56,7 +56,8 @@ base::Result<RequestId, CallError> Lockspaces::recover(const operations::Recover
 
 base::Result<RequestId, CallError> Lockspaces::confirm_fencing(
     const operations::ConfirmFencing& machine) {
-  return operate(machine.agent.size() <= base::kAgentNameBytesMax, ConfirmFencingCommand{machine});
+  return operate(machine.agent.size() <= base::kAgentAndInstanceBytesMax,
+                 ConfirmFencingCommand{machine});
 }
 
 void Lockspaces::finish(const protocol::Reply& reply, bool reported) {

@@ -106,6 +106,10 @@ const base::Feature* feature_of(const protocol::Request& question) {
     return &base::feature::session_leases;
   if (std::holds_alternative<protocol::AgesQuery>(question)) return &base::feature::lock_monitoring;
   if (std::holds_alternative<protocol::CorosyncCall>(question)) return &base::feature::vote_quorum;
+  const auto* mark = std::get_if<protocol::SetRetention>(&question);
+  const auto* restore = std::get_if<protocol::RestoreSettings>(&question);
+  if ((mark != nullptr && mark->grown()) || (restore != nullptr && restore->grown()))
+    return &base::feature::whole_failures;
   if (std::holds_alternative<protocol::SetRetention>(question) ||
       std::holds_alternative<protocol::RetentionQuery>(question) ||
       std::holds_alternative<protocol::RetainedLocksQuery>(question)) {
@@ -176,6 +180,9 @@ void Questions::send_all() {
     }
     if (auto* processes = std::get_if<protocol::EvsProcessesQuery>(&question.what)) {
       processes->detailed = connection_.knows(base::feature::group_members);
+    }
+    if (auto* retention = std::get_if<protocol::RetentionQuery>(&question.what)) {
+      retention->detailed = connection_.knows(base::feature::whole_failures);
     }
     if (!connection_.knows(base::feature::ranges)) {
       if (auto* list = std::get_if<protocol::List>(&question.what)) list->detailed = false;

@@ -29,7 +29,7 @@ bool is_any(const Command& command) {
 
 bool is_flagged_lost(const Command& command) {
   const auto* release = std::get_if<ReleaseCommand>(&command);
-  return release != nullptr && (release->flags & base::lock_flag::lost) != 0;
+  return release != nullptr && base::reports_loss(release->flags);
 }
 
 RequestId after(RequestId id, std::uint64_t count) {
@@ -60,6 +60,16 @@ void Requests::note_unreported(RequestId lock) {
   if (found == nullptr || found->adopted || (found->flags & base::lock_flag::lost) == 0) return;
   found->flags &= ~base::lock_flag::lost;
   --flagged_lost_;
+}
+
+// An adopted lock is retained even without its release.
+bool Requests::has_unsent_abort() const {
+  return std::ranges::any_of(unsent_, [&](RequestId id) {
+    const auto* release = std::get_if<ReleaseCommand>(&entries_.at(id).command);
+    return release != nullptr &&
+           (release->flags & (base::lock_flag::aborted | base::lock_flag::lost)) ==
+               base::lock_flag::aborted;
+  });
 }
 
 void Requests::drop_lost() {

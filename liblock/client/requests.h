@@ -33,6 +33,9 @@ class Requests {
   // See ClientMachine::note_unreported().
   void note_unreported(RequestId lock);
 
+  // Whether the daemon has yet to learn that a lock must be retained after an exception.
+  bool has_unsent_abort() const;
+
   // Whether a release with lock_flag::lost has no answer yet.
   bool releases_lost_lock() const { return flagged_lost_ > 0; }
 

@@ -2,6 +2,7 @@
 // reaches the daemons of other nodes.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -80,6 +81,8 @@ struct RestoreSettings {
   std::vector<base::AgentBan> bans{};  // These and the marks are added to the existing ones.
   std::vector<base::RetainingLockspace> retaining{};
   std::uint32_t from = 0;
+
+  bool grown() const { return std::ranges::any_of(retaining, &base::RetainingLockspace::grown); }
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);

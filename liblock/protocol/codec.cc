@@ -197,11 +197,15 @@ template <> constexpr std::uint8_t kGrownType<List> = 154;
 template <> constexpr std::uint8_t kGrownType<Watch> = 155;
 template <> constexpr std::uint8_t kGrownType<EvsEnter> = 158;
 template <> constexpr std::uint8_t kGrownType<EvsProcessesQuery> = 159;
+template <> constexpr std::uint8_t kGrownType<SetRetention> = 166;
+template <> constexpr std::uint8_t kGrownType<RetentionQuery> = 167;
+template <> constexpr std::uint8_t kGrownType<RestoreSettings> = 168;
 template <> constexpr std::uint8_t kGrownType<Blocks> = 195;
 template <> constexpr std::uint8_t kGrownType<ListPage> = 196;
 template <> constexpr std::uint8_t kGrownType<LockWatched> = 197;
 template <> constexpr std::uint8_t kGrownType<EvsView> = 202;
 template <> constexpr std::uint8_t kGrownType<EvsProcesses> = 203;
+template <> constexpr std::uint8_t kGrownType<Retention> = 207;
 // clang-format on
 
 template <typename Message>

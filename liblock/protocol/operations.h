@@ -344,14 +344,17 @@ struct Recover {
 // Answers: done, not_found (it covers nothing), invalid (no such ticket exists yet), not_permitted.
 struct ConfirmFencing {
   base::NodeId node{};  // It is ignored if an agent is named.
-  std::string agent{};
+  std::string agent{};  // It has the form NAME or NAME/INSTANCE.
   std::uint64_t ticket = 0;
 
-  static const base::Feature* feature() { return &base::feature::retention; }
+  const base::Feature* feature() const {
+    const bool names_instance = agent.find(base::kInstanceSeparator) != std::string::npos;
+    return names_instance ? &base::feature::instance_fencing : &base::feature::retention;
+  }
 
   static void fields(auto& io, auto& v) {
     io("node", v.node);
-    io.text("agent", v.agent, base::kAgentNameBytesMax);
+    io.text("agent", v.agent, base::kAgentAndInstanceBytesMax);
     io("ticket", v.ticket);
   }
 

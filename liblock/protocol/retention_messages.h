@@ -27,6 +27,8 @@ struct SetRetention {
   std::uint32_t from = 0;
   bool only_try = false;
 
+  bool grown() const { return lockspace.grown(); }
+
   static void fields(auto& io, auto& v) {
     io("query", v.query);
     io("lockspace", v.lockspace);
@@ -43,6 +45,9 @@ struct RetentionQuery {
   std::uint32_t query = 0;
   std::string lockspace{};  // An empty name selects all.
   SessionId after{};        // Only failures with higher ids are listed.
+  bool detailed = false;    // The library sets this if the daemon has feature::whole_failures.
+
+  bool grown() const { return detailed; }
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);
@@ -106,6 +111,7 @@ struct FailureInfo {
   std::uint32_t uid = 0;
   std::uint32_t pid = 0;
   std::string label{};
+  std::string instance{};  // The instance of the holder's agent, if it has one.
 
   static void fields(auto& io, auto& v) {
     io("id", v.id);
@@ -122,6 +128,7 @@ struct FailureInfo {
     io("uid", v.uid);
     io("pid", v.pid);
     io.text("label", v.label, kTextBytesMax);
+    if (io.grown()) io.text("instance", v.instance, base::kAgentNameBytesMax);
   }
 
   friend bool operator==(const FailureInfo&, const FailureInfo&) = default;
@@ -134,6 +141,9 @@ struct Retention {
   std::vector<RetentionMark> marks{};
   std::vector<FailureInfo> failures{};  // They are sorted by id.
   SessionId next{};                     // It is `after` for the next page, or 0 on the last page.
+  bool detailed = false;                // It repeats that of the query.
+
+  bool grown() const { return detailed; }
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);

@@ -34,7 +34,7 @@ const char* presence_word(protocol::Presence presence) {
 std::string machine_of(const ShownFailure& failure) {
   if (failure.is_cold_start()) return "-";
   if (failure.is_http()) return "HTTP caller " + printable(caller_of(failure));
-  if (!failure.agent.empty()) return "agent " + printable(failure.agent);
+  if (!failure.agent.empty()) return "agent " + printable(failure.agent_machine());
   return "node " + base::to_string(failure.node) + " (" +
          (failure.node_name.empty() ? "" : printable(failure.node_name) + ", ") +
          (failure.presence == protocol::Presence::unknown ? "removed"
@@ -60,7 +60,7 @@ std::string what_happened(const ShownFailure& failure) {
     case FailureCause::evicted:
       return failed_holder(failure) + " was forced out of a lockspace";
     case FailureCause::died:
-      return failed_holder(failure) + " ended without releasing its locks";
+      return failed_holder(failure) + " ended without releasing its locks, or aborted its work";
     case FailureCause::cold_start:
       break;
   }
@@ -85,6 +85,7 @@ const Column<ShownFailure> kFailureColumns[] = {
      }},
     {nullptr, "node_name", [](auto& v) { return cell::name(v.node_name); }},
     {nullptr, "agent", [](auto& v) { return name_or_null(v.is_http() ? "" : v.agent); }},
+    {nullptr, "agent_instance", [](auto& v) { return name_or_null(v.instance); }},
     {nullptr, "caller", [](auto& v) { return name_or_null(caller_of(v)); }},
     {nullptr, "presence", [](auto& v) { return cell::word(presence_word(v.presence)); }},
     {nullptr, "uid", [](auto& v) { return cell::count(v.uid); }},
@@ -103,6 +104,7 @@ const Column<CountedMark> kMarkColumns[] = {
     {"RETAINING", "name", [](auto& v) { return cell::name(v.lockspace.name); }},
     {"DEAD WRITERS", "dead_writers", [](auto& v) { return cell::flag(v.lockspace.dead_writers); }},
     {"REPAIR", "repair", [](auto& v) { return cell::flag(v.lockspace.repair); }},
+    {"EXCEPTIONS", "exceptions", [](auto& v) { return cell::flag(v.lockspace.exceptions); }},
     {"IN EFFECT", "in_effect",
      [](auto& v) {
        return v.quorate ? cell::flag(v.in_effect) : Cell{"-", Json()};
@@ -134,9 +136,15 @@ bool ShownFailure::is_http() const {
   return agent.starts_with(base::kCallerPrefix);
 }
 
+std::string ShownFailure::agent_machine() const {
+  return instance.empty() ? agent : agent + base::kInstanceSeparator + instance;
+}
+
 std::string remedy_of(const ShownFailure& failure) {
   const std::string id = std::to_string(value(failure.id));
-  if (!failure.harmless) return "lockctl failures confirm " + id;
+  // Without a repair program, one statement covers both the holders and the data of a cold start.
+  if (!failure.harmless && (failure.repair || !failure.is_cold_start()))
+    return "lockctl failures confirm " + id;
   const bool needs_repair =
       failure.repair || failure.is_cold_start() || failure.stage == FailureStage::repair;
   return needs_repair ? "lockctl failures recovered " + id : "";
@@ -152,7 +160,7 @@ std::string advice_on(const ShownFailure& failure) {
   const std::string remedy = remedy_of(failure);
   if (remedy.empty()) return "The locks are freed as soon as the holder's lease has expired.";
   const std::string run = "run \"" + remedy + "\".";
-  if (!failure.harmless) {
+  if (!failure.harmless && !failure.is_cold_start()) {
     const bool may_be_cut_off = failure.cause == FailureCause::lost && !failure.is_http() &&
                                 failure.presence != protocol::Presence::present;
     return std::string(may_be_cut_off ? "Fence that machine, or make" : "Make") +
@@ -160,6 +168,8 @@ std::string advice_on(const ShownFailure& failure) {
   }
   const std::string wait =
       failure.stage == FailureStage::lease ? "Wait until the old leases have expired. " : "";
+  if (failure.is_cold_start() && failure.repair && !failure.harmless)
+    return "Make sure that all earlier holders have stopped, on all machines. Then " + run;
   if (failure.is_cold_start())
     return wait + "Make sure that all earlier holders have stopped, check the data, and " + run;
   return wait + "Let a recovery program adopt the locks, or repair the data yourself and " + run;

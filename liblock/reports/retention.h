@@ -21,6 +21,9 @@ struct ShownFailure : protocol::FailureInfo {
 
   bool is_cold_start() const { return cause == base::FailureCause::cold_start; }
   bool is_http() const;
+
+  // This is the argument of "failures fenced --agent".
+  std::string agent_machine() const;
 };
 
 struct FailureList {

@@ -67,6 +67,9 @@ constexpr Improvement kImprovements[] = {
     {base::feature::early_renewals, "fix", "A node keeps its locks while it loads the table."},
     {base::feature::absent_waiters, "fix", "Locks do not go to the waiters of an absent node."},
     {base::feature::own_hold_ends, "fix", "--hold-at-least survives a failure of the job's node."},
+    {base::feature::whole_failures, "fix", "The retained locks of a holder are repaired together."},
+    {base::feature::cold_fencing, "fix", "A repair after a cold start waits for the old holders."},
+    {base::feature::instance_fencing, "fix", "Fencing one instance of an agent covers no other."},
 };
 
 struct UpdateState {

@@ -109,6 +109,11 @@ void Acquisition::end() {
   finish_level(status());
 }
 
+void Acquisition::abort() {
+  release_flags_ = LOCK_FLAG_ABORT;
+  end();
+}
+
 // Ends this ticket, while other tickets keep the claim.
 void Acquisition::finish_level(int status) {
   if (status != 0) revocation_ = revocation();
@@ -141,7 +146,8 @@ void Acquisition::release() {
 void Acquisition::release(const Claim& claim) {
   lock_client* client = claim.connection->handle();
   for (const lock_grant& grant : claim.grants) {
-    const int error = lock_release_async(client, &grant, on_released, callback_argument());
+    const int error = lock_release_with_async(client, &grant, release_flags_, nullptr, on_released,
+                                              callback_argument());
     if (error == 0) {
       ++unconfirmed_releases_;
     } else {

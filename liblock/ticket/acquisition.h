@@ -20,6 +20,7 @@ class Acquisition : public Operation {
   int status() const override;
   std::string advice() const override;
   void end() override;
+  void abort();
   bool holds_lock() const override { return !ended_ && is_granted(); }
 
   // Whether the locks were granted, and one of their tickets has not ended. They may be lost.
@@ -59,6 +60,7 @@ class Acquisition : public Operation {
 
   std::shared_ptr<Claim> claim_ = std::make_shared<Claim>();
   bool ended_ = false;
+  unsigned release_flags_ = 0;
   std::size_t unconfirmed_releases_ = 0;
   int release_error_ = 0;
   lock_grant released_{};   // The first lock, once its release has begun.

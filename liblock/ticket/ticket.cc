@@ -132,6 +132,13 @@ int lock_ticket_end(lock_ticket ticket) {
   });
 }
 
+int lock_ticket_abort(lock_ticket lock) {
+  return with<Acquisition>(lock, [](Acquisition& acquisition) {
+    acquisition.abort();
+    return acquisition.status();
+  });
+}
+
 int lock_ticket_release_sent(lock_ticket lock) {
   return number_from<Acquisition>(
              lock, [](const Acquisition& one) { return one.is_release_sent(); }) != 0;

@@ -247,6 +247,12 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Keepalive& keepal
     slots_.hear(now, *slot, keepalive.stamp, keepalive.acknowledged, std::nullopt);
     if (keepalive.acknowledged != RequestId{}) slot->called = now;
     news_.tell_due_blocks(now, *slot);
+    // Its machine is running, so the RESUME withdraws a confirmation of its fencing [safety rule
+    // 104].
+    const State* table = replica_.table();
+    if (table != nullptr && slot->phase == SessionSlot::Phase::attached &&
+        table->failures().suspect(slot->id).fenced && !MUTANT("keepalive_leaves_session_fenced"))
+      slots_.order_resume(now, *slot);
   }
   answers_.tell_state(now, id);
 }

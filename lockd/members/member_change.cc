@@ -318,6 +318,11 @@ ChangePlan set_retention(const MemberWish& wish, const MemberSet& set, std::span
     return needs_update("retained locks");
   }
   const bool retains = wish.kind == MemberWish::Kind::retain;
+  if (retains && wish.lockspace.exceptions) {
+    if (set.format < feature::whole_failures.format)
+      return needs_update("locks that are retained after an exception");
+    if (!wish.lockspace.dead_writers) return refused("--exceptions needs --dead-writers");
+  }
   MemberSet next = successor_of(set);
   auto& marks = next.settings.retaining;
   std::erase_if(marks, [&](const auto& mark) { return mark.name == wish.lockspace.name; });
@@ -403,6 +408,7 @@ ChangePlan restore_settings(const MemberWish& wish, const MemberSet& set,
       if (current.name != mark.name) continue;
       part.lockspace.dead_writers |= current.dead_writers;
       part.lockspace.repair |= current.repair;
+      part.lockspace.exceptions |= current.exceptions;
     }
     take(set_retention(part, next, here));
   }

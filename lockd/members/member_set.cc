@@ -62,7 +62,7 @@ Member read_member(base::ByteReader& in) {
 // that it had before there were any.
 void write_settings(base::ByteWriter& out, const ClusterSettings& settings, Format format) {
   base::Buffer bytes;
-  base::FieldWriter fields(bytes, base::Counts::one_byte);
+  base::FieldWriter fields(bytes, base::Counts::one_byte, format >= feature::whole_failures.format);
   fields("sessions_per_user", settings.sessions_per_user);
   const bool has_hold = format >= feature::shared_format_hold.format &&
                         (settings.holds_format || !settings.more.empty());
@@ -89,7 +89,8 @@ void write_settings(base::ByteWriter& out, const ClusterSettings& settings, Form
 }
 
 ClusterSettings read_settings(base::ByteReader& in, Format format) {
-  base::FieldReader fields(in.bytes16(), base::Counts::one_byte);
+  base::FieldReader fields(in.bytes16(), base::Counts::one_byte,
+                           format >= feature::whole_failures.format);
   ClusterSettings settings;
   fields("sessions_per_user", settings.sessions_per_user);
   if (format >= kFormatOfSlots && fields.bytes().left() > 0) {

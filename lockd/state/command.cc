@@ -142,7 +142,7 @@ std::optional<OlderForm> form_without_retention(const Command::Body& body) {
   if (const auto* recover = std::get_if<Recover>(&body))
     return refused_without(feature::retention, recover->request, "recovery");
   if (const auto* confirm = std::get_if<ConfirmFencing>(&body))
-    return refused_without(feature::retention, confirm->request, "recovery");
+    return refused_without(*confirm->feature(), confirm->request, "recovery");
   if (const auto* close = std::get_if<Close>(&body); close != nullptr && close->grown())
     return OlderForm{feature::retention.format, Close{close->session, close->generation}};
   const auto* release = std::get_if<Release>(&body);
@@ -150,6 +150,16 @@ std::optional<OlderForm> form_without_retention(const Command::Body& body) {
   Release plain = *release;
   plain.flags &= base::lock_flag::for_release;
   return OlderForm{feature::retention.format, plain};
+}
+
+// A daemon sends these flags only from the format before, which knows lock_flag::lost.
+std::optional<OlderForm> form_without_whole_failures(const Command::Body& body) {
+  const auto* release = std::get_if<Release>(&body);
+  if (release == nullptr || (release->flags & base::lock_flag::of_whole_failures) == 0)
+    return std::nullopt;
+  Release plain = *release;
+  plain.flags &= base::lock_flag::for_release | base::lock_flag::lost;
+  return OlderForm{feature::whole_failures.format, plain};
 }
 
 std::optional<OlderForm> form_without_ranges(const Command::Body& body) {
@@ -216,6 +226,7 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
                            "lockspace permissions");
   if (const auto* revoke = std::get_if<Revoke>(&body))
     return refused_without(feature::revocation, revoke->request, "revocation");
+  if (auto form = form_without_whole_failures(body)) return form;
   if (auto form = form_without_retention(body)) return form;
   if (auto form = form_without_ranges(body)) return form;
   const auto* release = std::get_if<Release>(&body);

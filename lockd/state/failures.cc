@@ -16,6 +16,10 @@ base::Buffer bytes_of_record(SessionId id, const Record& record) {
   base::FieldWriter out(bytes, base::Counts::one_byte);
   out("id", id);
   out("record", record);
+  // Only a true value is written, so the record is that of the older format otherwise.
+  if constexpr (requires { record.gathers; }) {
+    if (record.gathers) out("gathers", true);
+  }
   return bytes;
 }
 
@@ -39,6 +43,10 @@ std::map<SessionId, Record> read_records(base::ByteReader& in) {
     Record record;
     fields("id", id);
     fields("record", record);
+    if constexpr (requires { record.gathers; }) {
+      record.gathers = fields.bytes().left() > 0;
+      if (record.gathers && (fields.bytes().u8() != 1 || !record.open)) in.fail();
+    }
     if (!fields.finish() || (!records.empty() && id <= records.rbegin()->first)) in.fail();
     if (!in.failed()) records.emplace(id, record);
   }
@@ -72,16 +80,19 @@ void Failures::remove(SessionId id) {
   if (failure.open) open_.erase({failure.holder, failure.lockspace});
 }
 
-std::vector<SessionId> Failures::close_all_of(SessionId holder) {
-  std::vector<SessionId> closed;
-  for (auto at = open_.lower_bound({holder, {}}); at != open_.end() && at->first.first == holder;) {
-    const SessionId id = (at++)->second;
+std::vector<SessionId> Failures::open_of(SessionId holder) const {
+  std::vector<SessionId> found;
+  for (auto at = open_.lower_bound({holder, {}}); at != open_.end() && at->first.first == holder;
+       ++at)
+    found.push_back(at->second);
+  return found;
+}
+
+void Failures::stop_gathering() {
+  for (const auto& [key, id] : std::map(open_)) {
     Failure failure = failures_.at(id);
-    failure.open = false;
-    put(id, failure);
-    closed.push_back(id);
+    if (std::exchange(failure.gathers, false)) put(id, failure);
   }
-  return closed;
 }
 
 Suspect Failures::suspect(SessionId id) const {

@@ -24,7 +24,8 @@ struct Failure {
   base::FailureCause cause{};
   std::uint32_t since = 0;  // Seconds since 1970.
   bool harmless = false;
-  bool open = true;  // Further locks of the holder join this failure.
+  bool open = true;      // Further locks of the holder join this failure.
+  bool gathers = false;  // It stays open, because more locks will follow [safety rule 126].
 
   static void fields(auto& io, auto& v) {
     io("holder", v.holder);
@@ -72,8 +73,11 @@ class Failures {
   void put(base::SessionId id, const Failure& failure);
   void remove(base::SessionId id);
 
-  // Locks that this holder leaves from now on belong to new failures. Returns the old ones.
-  std::vector<base::SessionId> close_all_of(base::SessionId holder);
+  // The holder has at most one in each lockspace.
+  std::vector<base::SessionId> open_of(base::SessionId holder) const;
+
+  // Older formats cannot store that a failure expects more locks.
+  void stop_gathering();
 
   // It returns an empty record for most sessions.
   Suspect suspect(base::SessionId id) const;

@@ -161,7 +161,8 @@ Status HttpRules::release_lock(const Session& session, RequestId lock, bool lost
   end_request(session, lock, Status::released, effects);
   const dlm::Release release{{session.id, lock}, {}, base::lock_flag::force, {}};
   locks_.release(release, changes_,
-                 retention_rules_.retainer_at_release(session, release, lost, effects));
+                 retention_rules_.retainer_at_release(session, release,
+                                                      lost ? base::lock_flag::lost : 0, effects));
   core_.settle(1, effects);
   return Status::released;
 }

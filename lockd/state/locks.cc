@@ -180,6 +180,14 @@ Status State::acquire_new(const Session& session, dlm::Acquire acquire) {
   if (!lets_lock(session, 1)) return Status::too_many_locks;
   const bool recovers = acquire.retention == recovery;
   if (const auto refused = hold_back(session, acquire.on, acquire.flags, recovers)) return *refused;
+  const dlm::Part part{acquire.on, acquire.mode, acquire.range};
+  if ((acquire.flags & no_queue) == 0 &&
+      Rules(*this).recovery().waits_for_own_failure(session.id, {&part, 1}))
+    return Status::deadlock;
+  // The waiters may be waiting for this repair [safety rule 128].
+  if (recovers && has(feature::whole_failures) && find_retaining(acquire.on.lockspace) != nullptr &&
+      !MUTANT("recovery_waits_in_line"))
+    acquire.flags = (acquire.flags & ~(head_of_queue | expedite)) | no_order;
   if (cold_failure_of(acquire.on.lockspace)) {
     // Recovery requests pass the gate in the queue, and no others do [safety rule 106].
     if (!MUTANT("retention_gate_overtaken"))
@@ -218,6 +226,9 @@ void State::on(const Step& step, const AcquireAll& all) {
     const auto refused = hold_back(*sessions_.find(all.request.session), part.on, all.flags, false);
     if (refused) return refuse(*refused);
   }
+  if ((all.flags & no_queue) == 0 &&
+      Rules(*this).recovery().waits_for_own_failure(all.request.session, request.parts))
+    return refuse(Status::deadlock);
   locks_.acquire(request, changes_);
   answer_with_changes(step, all.request, all.parts.size());
 }
@@ -246,11 +257,17 @@ void State::on(const Step& step, const Release& release) {
     request.busy = (release.flags & base::lock_flag::busy) != 0;
   }
   const Session& session = *sessions_.find(release.request.session);
-  const bool lost = (release.flags & base::lock_flag::lost) != 0;
-  if (has(feature::retention)) request.flags &= ~base::lock_flag::lost;
+  const bool is_whole = has(feature::whole_failures);
+  const base::LockFlags about_failure =
+      release.flags & (base::lock_flag::lost | (is_whole ? base::lock_flag::of_whole_failures : 0));
+  if (has(feature::retention)) request.flags &= ~about_failure;
+  const auto lock = is_whole && !retaining().empty() ? locks_.find(request.lock) : std::nullopt;
+  const base::RetainingLockspace* mark = lock ? find_retaining(lock->on.lockspace) : nullptr;
   locks_.release(
       request, changes_,
-      Rules(*this).retention().retainer_at_release(session, request, lost, step.effects));
+      Rules(*this).retention().retainer_at_release(session, request, about_failure, step.effects));
+  if (mark != nullptr)
+    Rules(*this).recovery().follow_release(session.id, mark->name, about_failure, step.effects);
   // What it still waited for ends with it.
   const dlm::Effect outcome = changes_.front();
   answer_with_changes(step, release.request, 1);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/mutant.h"
+#include "base/session_text.h"
 #include "dlm/slots.h"
 
 namespace lockd {
@@ -16,11 +17,13 @@ using base::FailureStage;
 // The requests that close a lockspace may fill this fraction of the table.
 constexpr std::size_t kTablePartOfGates = 4;
 
-bool ran_on(const Session& session, const ConfirmFencing& machine) {
+bool ran_on(const Session& session, const ConfirmFencing& machine, bool by_instance) {
   if (MUTANT("retention_agent_counts_as_node") && session.at.node == machine.node) return true;
-  if (session.agent() != machine.agent) return false;
-  return machine.agent.empty() ? session.at.node == machine.node
-                               : base::is_agent_name(machine.agent);
+  if (machine.agent.empty()) return session.agent().empty() && session.at.node == machine.node;
+  if (!by_instance || MUTANT("fencing_covers_all_instances"))
+    return session.agent() == machine.agent && base::is_agent_name(machine.agent);
+  return base::parse_session_text(session.uid, session.program).owner == machine.agent &&
+         base::names_agent_machine(machine.agent);
 }
 
 }  // namespace
@@ -43,22 +46,69 @@ void RecoveryRules::advance_failure(SessionId id, bool harmless, Effects& effect
   Failure failure = *failures_.find(id);
   failure.harmless = failure.harmless || harmless;
   const Session* holder = sessions_.find(failure.holder);
-  const bool stays_open = harmless && MUTANT("retention_failure_stays_open");
+  const bool stays_open = failure.holder == kNobody || failure.gathers ||
+                          (harmless && MUTANT("retention_failure_stays_open"));
   if ((holder == nullptr || !holder->ended()) && !stays_open) failure.open = false;
   failures_.put(id, failure);
   end_failure_if_done(id, effects);
 }
 
+void RecoveryRules::follow_release(SessionId holder, const std::string& lockspace,
+                                   base::LockFlags flags, Effects& effects) {
+  const auto id = failures_.find_open(holder, lockspace);
+  if (!id) return;
+  Failure failure = *failures_.find(*id);
+  if ((flags & base::lock_flag::more) != 0 && !MUTANT("retention_ignores_more")) {
+    failure.gathers = true;
+    failures_.put(*id, failure);
+  } else if (failure.gathers || (flags & base::lock_flag::aborted) != 0) {
+    complete_failure(*id, effects);
+  }
+}
+
+// It looks at the oldest locks only, so that the work is bounded.
+bool RecoveryRules::waits_for_own_failure(SessionId holder,
+                                          std::span<const dlm::Part> parts) const {
+  std::size_t looks = MUTANT("holder_waits_for_own_failure") ? 0 : state_.limits().purge_step;
+  for (const SessionId id : failures_.open_of(holder)) {
+    const Failure& failure = *failures_.find(id);
+    if (!failure.gathers || looks == 0) continue;
+    for (const dlm::LockView& lock :
+         locks_.orphans_in(id, base::bytes_of(failure.lockspace), Token{}, looks)) {
+      --looks;
+      const auto conflicts = [&](const dlm::Part& part) {
+        return std::ranges::equal(part.on.resource, lock.on.resource) &&
+               std::ranges::equal(part.on.lockspace, lock.on.lockspace) &&
+               part.range.overlaps(lock.range) && !dlm::compatible(part.mode, lock.mode);
+      };
+      if (lock.slots == 0 && std::ranges::any_of(parts, conflicts)) return true;
+    }
+  }
+  return false;
+}
+
+void RecoveryRules::complete_failure(SessionId id, Effects& effects) {
+  Failure failure = *failures_.find(id);
+  failure.open = failure.gathers = false;
+  failures_.put(id, failure);
+  end_failure_if_done(id, effects);
+}
+
 void RecoveryRules::complete_failures_of(SessionId holder, Effects& effects) {
-  for (const SessionId id : failures_.close_all_of(holder)) end_failure_if_done(id, effects);
+  for (const SessionId id : failures_.open_of(holder)) {
+    if (!failures_.find(id)->gathers || MUTANT("retention_splits_at_close"))
+      complete_failure(id, effects);
+  }
 }
 
 void RecoveryRules::forget_holder(SessionId holder, Effects& effects) {
   failures_.remove_suspect(holder);
-  complete_failures_of(holder, effects);
+  for (const SessionId id : failures_.open_of(holder)) complete_failure(id, effects);
 }
 
+// The failure of a cold start ends only when the data has been checked.
 void RecoveryRules::end_failure_if_done(SessionId id, Effects& effects) {
+  if (failures_.find(id)->holder == kNobody && !MUTANT("confirmation_opens_cold_lockspace")) return;
   const auto* mark = state_.find_retaining(base::bytes_of(failures_.find(id)->lockspace));
   const bool needs_repair = mark != nullptr && mark->repair && !MUTANT("retention_skips_repair");
   if (state_.stage_of(id) == FailureStage::repair && !needs_repair)
@@ -83,7 +133,9 @@ void RecoveryRules::on(const Step& step, const Recover& recover) {
                      recover.step == Recover::Step::tokens_checked
                          ? FailureChanged::Kind::tokens_checked
                          : FailureChanged::Kind::holder_stopped);
-  } else if (state_.stage_of(recover.failure) == FailureStage::repair) {
+  } else if (state_.stage_of(recover.failure) >=
+             (failure->holder == kNobody ? FailureStage::fencing : FailureStage::repair)) {
+    // After a cold start, this also states that the earlier holders have stopped.
     end_failure(recover.failure, by, step.effects);
   } else {
     return core_.answer(step, recover.request, Status::busy);
@@ -103,7 +155,8 @@ void RecoveryRules::on(const Step& step, const ConfirmFencing& confirm) {
     const SessionId holder = failure != nullptr ? failure->holder : id;
     const bool is_older =
         base::value(holder) < confirm.ticket || MUTANT("retention_ignores_ticket");
-    if (holder == kNobody || !is_older || !ran_on(session, confirm)) continue;
+    if (holder == kNobody || !is_older || !ran_on(session, confirm, has(feature::instance_fencing)))
+      continue;
     if (failure != nullptr) {
       declare_harmless(step, confirm.request.session, id, FailureChanged::Kind::fenced);
       covers_any = true;

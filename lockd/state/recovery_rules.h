@@ -2,6 +2,9 @@
 // creates them.
 #pragma once
 
+#include <span>
+#include <string>
+
 #include "lockd/state/state_context.h"
 
 namespace lockd {
@@ -25,10 +28,17 @@ class RecoveryRules : private StateContext {
   // The EXPIRE of the failure's mark has been ordered.
   void end_wait_of_failure(SessionId id, Effects& effects);
 
-  // Locks that this holder leaves from now on belong to new failures.
+  // A release in this retaining lockspace has had these flags [safety rule 126].
+  void follow_release(SessionId holder, const std::string& lockspace, base::LockFlags flags,
+                      Effects& effects);
+
+  // Returns whether a part would wait for a failure that in turn waits for this holder.
+  bool waits_for_own_failure(SessionId holder, std::span<const dlm::Part> parts) const;
+
+  // The holder's session ends. Only a failure that expects more locks stays open.
   void complete_failures_of(SessionId holder, Effects& effects);
 
-  // Does the same for a holder that has no more locks to lose, and drops what is known about it.
+  // The holder has no more locks to lose, so all its failures are complete.
   void forget_holder(SessionId holder, Effects& effects);
 
   // Makes requests for the resource wait until the failure has ended. It returns false at a limit.
@@ -38,6 +48,7 @@ class RecoveryRules : private StateContext {
   bool may_have_been_fenced(const Session& session) const;
   void declare_harmless(const Step& step, SessionId by, SessionId id, FailureChanged::Kind proof);
   void advance_failure(SessionId id, bool harmless, Effects& effects);
+  void complete_failure(SessionId id, Effects& effects);
   void end_failure_if_done(SessionId id, Effects& effects);
   void end_failure(SessionId id, SessionId by, Effects& effects);
 

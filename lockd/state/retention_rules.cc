@@ -12,21 +12,24 @@ namespace {
 
 using base::FailureCause;
 
-// Without a loss, the holder has closed its session in an orderly way.
+bool writes(const dlm::LockView& lock) {
+  return !dlm::compatible(lock.mode, dlm::Mode::pr);
+}
+
+// Without a loss, the holder has closed its session in an orderly way. With `gathers`, its work in
+// this lockspace has failed before.
 bool must_retain(const dlm::LockView& lock, const base::RetainingLockspace& mark,
-                 const Suspect& holder) {
-  if (lock.mode == dlm::Mode::nl) return false;
+                 const Suspect& holder, bool gathers) {
   if ((lock.flags & base::lock_flag::recovery) != 0 && !MUTANT("retention_forgets_repairer"))
     return true;
-  if (!holder.loss) return false;
+  if (!holder.loss && !gathers) return false;
   const bool unreported = holder.unreported_from && lock.token >= *holder.unreported_from;
   if (unreported && !MUTANT("retention_keeps_unreported_grant")) return false;
-  if (holder.loss->cause != FailureCause::died) return true;
+  if (holder.loss && holder.loss->cause != FailureCause::died) return true;
 
   // A persistent lock becomes an ordinary orphan, which the next process on that node adopts.
-  const bool writes = !dlm::compatible(lock.mode, dlm::Mode::pr);
-  return mark.dead_writers && writes && (lock.flags & base::lock_flag::persistent) == 0 &&
-         !MUTANT("retention_frees_dead_writer");
+  return (mark.dead_writers || gathers) && writes(lock) &&
+         (lock.flags & base::lock_flag::persistent) == 0 && !MUTANT("retention_frees_dead_writer");
 }
 
 }  // namespace
@@ -89,6 +92,14 @@ void RetentionRules::note_expiry(const Session& session) {
   note_loss(session, {cause, true});
 }
 
+void RetentionRules::note_end(const Session& session, Effects& effects) {
+  for (const SessionId id : failures_.open_of(session.id)) {
+    const Failure& failure = *failures_.find(id);
+    if (failure.gathers && state_.locks().holds_in(session.id, base::bytes_of(failure.lockspace)))
+      extend_failure(id, session, failures_.suspect(session.id), effects);
+  }
+}
+
 void RetentionRules::on(const Step& step, const NodeStopping& /*stopping*/) {
   note_stop(step.origin.node);
 }
@@ -112,12 +123,12 @@ void RetentionRules::forget_stops_of_former_members() {
 
 dlm::Retainer RetentionRules::retainer_at_end(const Session* holder, Effects& effects) {
   if (holder == nullptr || !holder->is_of_client()) return {};
-  return retainer_of(*holder, failures_.suspect(holder->id), effects);
+  return retainer_of(*holder, failures_.suspect(holder->id), false, effects);
 }
 
 dlm::Retainer RetentionRules::retainer_at_release(const Session& holder,
-                                                  const dlm::Release& release, bool lost,
-                                                  Effects& effects) {
+                                                  const dlm::Release& release,
+                                                  base::LockFlags flags, Effects& effects) {
   if (!state_.is_in_retaining_lockspace(release.lock)) return {};
   Suspect suspect = failures_.suspect(holder.id);
 
@@ -125,29 +136,35 @@ dlm::Retainer RetentionRules::retainer_at_release(const Session& holder,
   const dlm::LockView lock = *state_.locks().find(release.lock);
   const bool withdrawn =
       (lock.flags & base::lock_flag::recovery) != 0 && lock.token != release.token;
-  if ((lost || withdrawn) && !MUTANT("retention_frees_at_release"))
+  const bool aborted =
+      (flags & base::lock_flag::aborted) != 0 && !MUTANT("retention_ignores_abort") &&
+      ((flags & base::lock_flag::lost) != 0 || (lock.flags & base::lock_flag::recovery) != 0 ||
+       (state_.find_retaining(lock.on.lockspace)->exceptions && writes(lock)));
+  if (aborted) suspect.loss = {FailureCause::died};
+  if ((base::reports_loss(flags) || withdrawn) && !MUTANT("retention_frees_at_release"))
     suspect.loss = {FailureCause::lost};
   if (holder.lease_state.revoked && !MUTANT("retention_frees_revoked_lock"))
     suspect.loss = {FailureCause::revoked};
-  return suspect.loss ? retainer_of(holder, suspect, effects) : dlm::Retainer();
+  return suspect.loss ? retainer_of(holder, suspect, aborted, effects) : dlm::Retainer();
 }
 
 dlm::Retainer RetentionRules::retainer_of(const Session& holder, const Suspect& suspect,
-                                          Effects& effects) {
+                                          bool aborted, Effects& effects) {
   if (state_.retaining().empty()) return {};
   // The retainer outlives this object, so it takes a copy.
-  return [*this, &holder, suspect,
+  return [*this, &holder, suspect, aborted,
           &effects](const dlm::LockView& lock) mutable -> std::optional<SessionId> {
     const base::RetainingLockspace* mark = state_.find_retaining(lock.on.lockspace);
-    if (mark == nullptr || !must_retain(lock, *mark, suspect)) return std::nullopt;
+    if (mark == nullptr || lock.mode == dlm::Mode::nl) return std::nullopt;
+    const auto open = failures_.find_open(holder.id, mark->name);
+    const bool gathers =
+        open && failures_.find(*open)->gathers && !MUTANT("retention_close_frees_rest");
+    if (!aborted && !must_retain(lock, *mark, suspect, gathers)) return std::nullopt;
     const Loss loss = suspect.loss.value_or(Loss{FailureCause::died});
     if (suspect.fenced && loss.expired && !mark->repair) return std::nullopt;
 
-    if (const auto open = failures_.find_open(holder.id, mark->name)) {
-      if (!holder.ended()) {
-        sessions_.raise_generation(*open);
-        effects.emplace_back(FailureChanged{{}, *open, FailureChanged::Kind::extended});
-      }
+    if (open) {
+      if (!holder.ended()) extend_failure(*open, holder, suspect, effects);
       return open;
     }
     const bool harmless = suspect.fenced || loss.cause == FailureCause::died;
@@ -157,6 +174,26 @@ dlm::Retainer RetentionRules::retainer_of(const Session& holder, const Suspect& 
     effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::created});
     return id;
   };
+}
+
+// What was known about the earlier locks does not hold for a lock that is lost now.
+void RetentionRules::extend_failure(SessionId id, const Session& holder, const Suspect& suspect,
+                                    Effects& effects) {
+  const Loss loss = suspect.loss.value_or(Loss{FailureCause::died});
+  if (!has(feature::whole_failures)) {
+    sessions_.raise_generation(id);
+  } else {
+    if (loss.cause != FailureCause::died && !suspect.fenced &&
+        !MUTANT("retention_stays_harmless")) {
+      Failure failure = *failures_.find(id);
+      failure.harmless = false;
+      if (failure.cause == FailureCause::died) failure.cause = loss.cause;
+      failures_.put(id, failure);
+    }
+    if (loss.expired) return;
+    sessions_.restart_wait_of_failure(id, holder.lease_state.length);
+  }
+  effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::extended});
 }
 
 SessionId RetentionRules::add_failure(const Session& holder, const Failure& failure, bool waits) {
@@ -180,8 +217,9 @@ void RetentionRules::close_retaining_lockspaces() {
   if (MUTANT("retention_open_after_cold_start")) return;
   Session nobody;
   nobody.program = "cold start";
+  const bool harmless = !has(feature::cold_fencing) || MUTANT("cold_start_skips_fencing");
   for (const base::RetainingLockspace& mark : state_.retaining())
-    add_failure(nobody, {kNobody, mark.name, base::FailureCause::cold_start, 0, true}, false);
+    add_failure(nobody, {kNobody, mark.name, base::FailureCause::cold_start, 0, harmless}, false);
 }
 
 }  // namespace lockd

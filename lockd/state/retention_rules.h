@@ -28,16 +28,23 @@ class RetentionRules : private StateContext {
   void note_close(const Session& session, Close::Cause cause);
   void note_expiry(const Session& session);
 
+  // The session is about to end, and its remaining locks will join the failures that expect them.
+  void note_end(const Session& session, Effects& effects);
+
   // The lock table asks the result about each lock that it frees. It is valid for one command.
   dlm::Retainer retainer_at_end(const Session* holder, Effects& effects);
-  dlm::Retainer retainer_at_release(const Session& holder, const dlm::Release& release, bool lost,
-                                    Effects& effects);
+  dlm::Retainer retainer_at_release(const Session& holder, const dlm::Release& release,
+                                    base::LockFlags flags, Effects& effects);
 
   // Gives each retaining lockspace a failure for the holders from before a cold start.
   void close_retaining_lockspaces();
 
  private:
-  dlm::Retainer retainer_of(const Session& holder, const Suspect& suspect, Effects& effects);
+  // An `aborted` lock is retained although its holder lives.
+  dlm::Retainer retainer_of(const Session& holder, const Suspect& suspect, bool aborted,
+                            Effects& effects);
+  void extend_failure(SessionId id, const Session& holder, const Suspect& suspect,
+                      Effects& effects);
   SessionId add_failure(const Session& holder, const Failure& failure, bool waits);
 
   Failures& failures_;

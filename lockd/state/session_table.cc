@@ -378,6 +378,14 @@ void SessionTable::end_wait_of_failure(SessionId id) {
   });
 }
 
+void SessionTable::restart_wait_of_failure(SessionId id, base::Duration lease) {
+  edit(id, [&](Session& session) {
+    session.standing = Failed{true};
+    session.generation = Generation{base::value(session.generation) + 1};
+    session.lease_state.length = std::max(session.lease_state.length, lease);
+  });
+}
+
 void SessionTable::orphan(SessionId id, const RingId& ring, bool absent) {
   edit(id, [&](Session& session) {
     if (session.bequeathed() && !MUTANT("state_departure_revives")) {

@@ -321,6 +321,7 @@ class SessionTable {
   void attach(SessionId id, const Processor& at, Generation generation);
   void raise_generation(SessionId id);
   void end_wait_of_failure(SessionId id);
+  void restart_wait_of_failure(SessionId id, base::Duration lease);
   void orphan(SessionId id, const RingId& ring, bool absent = false);
   void evict(SessionId id, const RingId& ring);  // An orphan keeps the mark that it has.
   void kill(SessionId id, dlm::Ending how);

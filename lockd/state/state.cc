@@ -329,6 +329,7 @@ void State::end_session(const Session& session, SessionEnded::Reason reason, dlm
   if (session.unattached()) effects.emplace_back(HttpChanged{{}, session.id});
   Rules(*this).barriers().remove_session(session, effects);
   results_.remove(session.id);
+  Rules(*this).retention().note_end(session, effects);
   Rules(*this).recovery().complete_failures_of(session.id, effects);
   const bool leaves_nothing =
       session.lease_state.revoked && !MUTANT("revoked_session_leaves_orphans");
@@ -417,6 +418,7 @@ void State::set_membership(Membership membership) {
 void State::follow_format() {
   // The format can fall after a void attempt, and the lower one cannot store these.
   if (!has(feature::retention)) failures_ = {};
+  if (!has(feature::whole_failures)) failures_.stop_gathering();
   while (!has(feature::absent_waiters) && !sessions_.absent().empty()) {
     const Session& session = *sessions_.find(*sessions_.absent().begin());
     sessions_.orphan(session.id, RingId(*session.ring_of_orphan()));

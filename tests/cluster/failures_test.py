@@ -234,7 +234,7 @@ def test_the_gate_of_a_cold_start_is_no_request(start_cluster: StartCluster, sta
     node = start_cluster(1, {"timing": {"lease_max_ms": 2000}}, kind=ScriptCluster)
     retain(node)
     node.restart_with({})
-    failure = failure_on(node, "a", "repair")
+    failure = failure_on(node, "a", "fencing")
     assert failure["remedy"] in alert_text("RinglockLockspaceClosed", failure)
     assert "is free" not in says(node, "show", "a")
     fails(run(node, 1, "a", "-n", "--", "true"), UNAVAILABLE, "cold start", failure["remedy"])
@@ -303,6 +303,17 @@ def test_an_ordinary_user_can_only_look(node: ScriptCluster, start_job: StartJob
     fails(node.lockctl(1, "lockspace", "retain", "other", user=65534), BUSY, "only root")
 
 
+def test_the_option_for_exceptions_is_exported_and_never_removed_silently(node: ScriptCluster) -> None:
+    assert "--dead-writers" in node.lockctl(1, "lockspace", "retain", "default", "--exceptions").stderr
+    retain(node, "--dead-writers", "--repair", "--exceptions")
+    path = exported(node)
+    said = says(node, "lockspace", "retain", "default", "--dead-writers")
+    assert re.findall(r"removes its option (--\w+)", said) == ["--repair", "--exceptions"]
+    node.answer(1, "restore", path)
+    node.restart_with({})
+    assert [mark["exceptions"] for mark in node.answer(1, "failures")["lockspaces"]] == [True]
+
+
 @pytest.mark.short
 def test_a_restore_adds_marks_and_weakens_none(node: ScriptCluster) -> None:
     retain(node, "--dead-writers")
@@ -313,8 +324,8 @@ def test_a_restore_adds_marks_and_weakens_none(node: ScriptCluster) -> None:
     assert completions(node, "lockspace", "retain") == ["default"]
     assert [node.answer(1, "restore", path)["changed"] for _ in range(2)] == [True, False]
     assert node.answer(1, "failures")["lockspaces"] == [
-        {"name": "default", "dead_writers": True, "repair": True, "in_effect": True},
-        {"name": "other", "dead_writers": False, "repair": True, "in_effect": True}]
+        {"name": "default", "dead_writers": True, "repair": True, "exceptions": False, "in_effect": True},
+        {"name": "other", "dead_writers": False, "repair": True, "exceptions": False, "in_effect": True}]
 
 
 # ---- Ranges ----

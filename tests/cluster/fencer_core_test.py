@@ -73,6 +73,7 @@ def test_a_retry_waits_without_holding_up_other_nodes(policy):
 
 @pytest.mark.parametrize("failure, reason, command", [
     (lost(agent="db 7"), "cannot tell whether it is absent", "fenced --agent 'db 7' --ticket"),
+    (lost(agent="db", agent_instance="7"), "agent db/7 is not fenced", "fenced --agent db/7 --ticket"),
     (lost(caller="web"), "belongs to no machine", "confirm ID"),
     (lost(presence="stopped"), "orderly", "confirm ID"),
     (lost(node=4), "no entry", "fenced --node 4 --ticket")])

@@ -198,6 +198,8 @@ def cold_start(cluster, crew_):
     cluster.kill(*NODES)
     for node in NODES:
         cluster.start(node)
+    cold, = h.wait_until(lambda: (cluster.ask(1, "failures") or {}).get("failures"), "the cold start has a failure")
+    cluster.answer(1, "failures", "confirm", str(cold["id"]))
 
 
 @pytest.mark.parametrize("interrupted", [0, 1])

@@ -10,7 +10,7 @@ from library_shell import BUSY, INVALID, LOST, NOT_FOUND, RECOVERY, WAIT_MS, ref
 pytestmark = pytest.mark.timed
 
 LEASE, FENCING, REPAIR = range(3)
-CAUSE_LOST, CAUSE_DIED = 0, 4
+CAUSE_LOST, CAUSE_DIED, CAUSE_COLD_START = 0, 4, 5
 SHORT_LEASE = {"timing": {"lease_ms": 1000, "token_timeout_ms": 140}}
 
 
@@ -21,7 +21,7 @@ def start_shell():
 
 
 def mark(cluster):
-    cluster.answer(1, "lockspace", "retain", "default", "--repair", "--dead-writers")
+    cluster.answer(1, "lockspace", "retain", "default", "--repair", "--dead-writers", "--exceptions")
     return cluster
 
 
@@ -55,11 +55,8 @@ def test_one_of_several_racers_gets_all_locks_and_only_a_commit_frees_them(start
     assert set(adopted.split()) == locks
 
     winner("give-up")
-    failure = await_failure(other, FENCING, CAUSE_LOST)
-    assert other("lock file 7:8") == other("repair 0") == "none"
-    refused(other("adopt", failure), BUSY)
-    refused(other("recovered", failure), BUSY)
-    assert other("confirm", failure) == "1"
+    await_failure(other, REPAIR, CAUSE_DIED)
+    assert other("lock file 7:8") == "none" and other("failures") == "1"
     assert set(winner("repair", WAIT_MS).split()) == locks
     assert other("lock file 7:8") == "none"
     assert winner("commit") == "done"
@@ -82,6 +79,15 @@ def test_a_repair_that_died_halfway_is_continued_with_all_locks(start_cluster, s
     assert second("failures") == "0" and cluster.status(1)["locks"] == 0
 
 
+def test_an_exception_in_cpp_leaves_all_its_write_locks_to_one_repair(start_cluster, start_shell):
+    cluster = mark(start_cluster(1, SHORT_LEASE))
+    writer, repairer = start_shell(cluster.socket(1)), start_shell(cluster.socket(1))
+    assert writer("throw") == "caught"
+    assert sorted(repairer("repair", WAIT_MS).split()) == ["block@0:", "journal@0:"]
+    assert repairer("commit") == "done" and repairer("failures") == "0"
+    writer.lock("clean-up")
+
+
 def test_a_fenced_node_is_recovered_step_by_step(start_cluster, start_shell):
     cluster = mark(start_cluster(3, SHORT_LEASE))
     shell = start_shell(cluster.socket(1))
@@ -90,6 +96,9 @@ def test_a_fenced_node_is_recovered_step_by_step(start_cluster, start_shell):
     writer.lock("a")
     cluster.kill(3)
     failure = await_failure(shell, FENCING, CAUSE_LOST)
+    assert shell("repair 0") == "none"
+    refused(shell("adopt", failure), BUSY)
+    refused(shell("recovered", failure), BUSY)
     refused(shell("fenced 0 1"), INVALID, "node")
     assert shell("fenced 3", early) == "0"
     assert shell("fenced 3", shell("ticket")) == "1"
@@ -108,6 +117,8 @@ def test_one_program_at_a_time_repairs_after_a_cold_start(start_cluster, start_s
     first.send("repair", WAIT_MS)
     cluster.kill(1)
     cluster.spawn(1)
+    cold = await_failure(second, FENCING, CAUSE_COLD_START)
+    assert second("repair 0") == "none" and second("confirm", cold) == "1"
     assert first.answer() == "cold"
     assert second("repair 0") == second("lock a -") == "none"
     assert first("release", first.lock("a", "0:9", RECOVERY)) == "0"

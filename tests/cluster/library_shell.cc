@@ -6,6 +6,8 @@
 
 #include <iostream>
 #include <map>
+#include <memory>
+#include <mutex>
 #include <sstream>
 #include <stdexcept>
 
@@ -100,10 +102,27 @@ class Shell {
     }
     if (verb == "abandon") return to_string(locks_.at(number()).abandon().value());
     if (verb == "destroy") return to_string(locks_.erase(number()));
+    if (verb == "throw") return throw_under_locks();
     if (verb == "show") return show(word());
     if (verb != "wanted") return std::nullopt;
     client_.dispatch();
     return std::exchange(wanted_, "");
+  }
+
+  // A lock that a destructor takes and releases during the unwinding is not affected.
+  std::string throw_under_locks() {
+    const auto clean_up = [](ringlock::client* client) {
+      const ringlock::held brief = client->acquire("clean-up");
+    };
+    try {
+      const std::unique_ptr<ringlock::client, decltype(clean_up)> at_end(&client_);
+      ringlock::mutex journal(client_, "journal");
+      const std::scoped_lock guard(journal);
+      const ringlock::held block = client_.acquire("block");
+      throw std::range_error("caught");
+    } catch (const std::range_error& error) {
+      return error.what();
+    }
   }
 
   std::string show(const std::string& name) {

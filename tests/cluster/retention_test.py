@@ -143,7 +143,7 @@ def test_a_holder_that_has_survived_a_fault_frees_its_lock(start_cluster, start_
 
 
 def check_only_recovery_is_granted(cluster, administering_node=1):
-    await_stage(cluster, "repair")
+    await_stage(cluster, "fencing")
     [failure] = failures(cluster)
     assert failure["cause"] == "cold_start"
     # A node that joins after the cold start gets the failure in a snapshot, and does not log it.

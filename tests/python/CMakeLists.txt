@@ -1,5 +1,5 @@
 foreach(name blocks decorators features fixture frameworks groups interruption lifetime members once outage
-             releases state storage wheel)
+             releases repair state storage wheel)
   ringlock_pytest(python_${name} ${name}_test.py)
 endforeach()
 set_tests_properties(python_groups python_once python_releases python_storage

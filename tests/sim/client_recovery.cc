@@ -59,6 +59,8 @@ void Client::recover(Duration now, const liblock::protocol::FailureInfo& failure
 }
 
 void Client::recover_cold_start(Duration now, const liblock::protocol::FailureInfo& failure) {
+  if (failure.stage == base::FailureStage::fencing && (winding_down_ || random_.chance(1, 2)))
+    return declare(now, failure, Recover::Step::holder_stopped);
   if (failure.stage == base::FailureStage::repair && (winding_down_ || random_.chance(1, 4))) {
     checker_.cold_start_recovered(failure.lockspace, failure.id);
     counters.add("storage.cold_start_recovered");

@@ -211,7 +211,8 @@ void Client::release(Duration now, base::RequestId id) {
     }
   }
   // The program abandons its work, which may be half done.
-  if (traffic_.abandons && is_current() && !winding_down_ && random_.chance(1, 12)) flags |= lost;
+  if (traffic_.abandons && is_current() && !winding_down_ && random_.chance(1, 8))
+    flags |= random_.chance(1, 3) ? lost : aborted;
   if (flags == 0 && wire_.give_back_lent(clock_now(now), id)) {
     checker_.client_releases(now, name_of(id), flags, value);
     checker_.client_released(now, name_of(id));
@@ -219,7 +220,7 @@ void Client::release(Duration now, base::RequestId id) {
   }
   // Lost by now: that is the next event.
   if (!wire_.release(clock_now(now), id, flags, value)) return;
-  if ((flags & lost) != 0) abandoned_work_at = now;
+  if ((flags & (lost | aborted)) != 0) abandoned_work_at = now;
   own.conversion.reset();
   own.releasing = true;
   checker_.client_releases(now, name_of(id), flags, value);

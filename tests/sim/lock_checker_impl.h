@@ -42,6 +42,9 @@ constexpr std::uint16_t kFormatOfRights = 4;
 // From this format on a forced leave keeps the promise too (docs/safety.md, "During an update").
 constexpr std::uint16_t kFormatOfEvictions = 6;
 
+// From this format on, a cold start has a fencing stage, and recovery requests pass the waiters.
+constexpr std::uint16_t kFormatOfWholeFailures = 13;
+
 // From this format on, a missed result arrives unchanged [safety rule 84].
 constexpr std::uint16_t kFormatOfResults = 12;
 
@@ -234,6 +237,8 @@ class LockChecker::Impl {
     bool orphan = false;  // The lock is persistent, and its process has exited in time.
     bool purged = false;  // An administrator has dropped that orphan while its node was present.
     LockName retained_as;
+    bool aborted = false;
+    std::vector<LockName> held_with;  // The program had these in the lockspace when it aborted.
   };
 
   struct Session {
@@ -535,6 +540,7 @@ class LockChecker::Impl {
   std::map<LockName, Use> uses_;
   std::map<SessionId, SessionId> holders_of_failures_;
   std::set<SessionId> failures_;  // These have had locks or requests since the last cold start.
+  std::set<SessionId> cold_starts_without_fencing_;
 
   std::map<std::uint64_t, Epoch> epochs_;
   std::map<Processor, Replica> replicas_;

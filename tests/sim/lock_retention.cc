@@ -1,5 +1,7 @@
 // RETAIN: what a retaining lockspace promises to programs. A lock stays in use until its program
 // gives it up in time. The checker never looks at the table's causes, stages, tickets or marks.
+#include <iterator>
+
 #include "tests/sim/lock_checker_impl.h"
 
 namespace sim {
@@ -59,7 +61,10 @@ void LockChecker::Impl::begin_use(TrueTime at, LockName name) {
 const char* LockChecker::Impl::objection_of(TrueTime at, LockName name, bool adopted) const {
   const Use& use = uses_.at(name);
   if (!use.harmless) return "may still be using it";
-  if (!use.orphan && at <= deadline_of(name) + margin_) return "was promised more time";
+  if (!use.orphan && !use.aborted && at <= deadline_of(name) + margin_)
+    return "was promised more time";
+  if (std::ranges::any_of(use.held_with, [&](LockName other) { return locks_.at(other).held; }))
+    return "still has another lock of the same failure";
   if (mark_of(name)->repair && !use.repaired && !adopted) return "has left data to repair";
   return nullptr;
 }
@@ -67,6 +72,17 @@ const char* LockChecker::Impl::objection_of(TrueTime at, LockName name, bool ado
 void LockChecker::Impl::end_use(TrueTime at, LockName name, LockFlags flags) {
   if (!uses_.contains(name) || !is_certainly_valid(at, name)) return;
   if ((flags & base::lock_flag::lost) != 0) return;
+  const Lock& lock = locks_.at(name);
+  if ((flags & base::lock_flag::aborted) != 0 &&
+      (lock.recovery || lock.adopts || (mark_of(name)->exceptions && is_writer(lock)))) {
+    Use& use = uses_.at(name);
+    use.harmless = use.aborted =
+        true;  // The program has stopped this work, and needs no more time.
+    std::ranges::copy_if(
+        sessions_.at(name.session).believed, std::back_inserter(use.held_with),
+        [&](LockName other) { return other != name && mark_of(other) == mark_of(name); });
+    return;
+  }
   uses_.erase(name);
   locks_.at(name).released_in_time = true;
 }
@@ -99,7 +115,10 @@ void LockChecker::Impl::machine_fenced(const std::string& machine) {
 void LockChecker::Impl::cold_start_recovered(const std::string& lockspace, SessionId failure) {
   for (auto& [name, use] : uses_) {
     const bool is_older = base::value(locks_.at(name).token) < base::value(failure);
-    if (is_older && mark_of(name)->name == lockspace) use.harmless = use.repaired = true;
+    if (!is_older || mark_of(name)->name != lockspace) continue;
+    use.repaired = true;
+    // Before format 13, whoever repairs must first make sure that the holders have stopped.
+    use.harmless |= cold_starts_without_fencing_.contains(failure);
   }
 }
 
@@ -110,6 +129,14 @@ void LockChecker::Impl::follow_uses(const Applied& applied) {
     if (const auto used = use_behind(old_name)) uses_.at(*used).retained_as = new_name;
   }
   const std::optional<OrderedStatement>& statement = applied.retention.statement;
+  for (const auto& [lockspace, failure] : applied.retention.closed) {
+    if (applied.format < kFormatOfWholeFailures) cold_starts_without_fencing_.insert(failure);
+    if (!statement || statement->failure != failure || statement->repaired) continue;
+    for (auto& [name, use] : uses_) {
+      const bool is_older = base::value(locks_.at(name).token) < base::value(failure);
+      if (is_older && mark_of(name)->name == lockspace) use.harmless = true;
+    }
+  }
   if (!statement && !applied.drops_orphans) return;
   for (auto& [name, use] : uses_) {
     const Session& session = sessions_.at(name.session);

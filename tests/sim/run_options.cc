@@ -424,7 +424,7 @@ void draw_storage_faults(RunOptions& o, base::Random& random) {
   }
   o.traffic.orphans |= random.chance(1, 4);
   if (o.traffic.orphans && random.chance(1, 2)) o.storage.purge_every = every(100, 600);
-  o.traffic.abandons = random.chance(1, 5);
+  o.traffic.abandons = random.chance(2, 5);
 }
 
 RunOptions draw_storage(std::uint64_t seed) {
@@ -445,6 +445,8 @@ RunOptions draw_storage(std::uint64_t seed) {
     if (random.chance(7, 8))
       o.storage.marks.push_back({name, random.chance(1, 2), random.chance(1, 2)});
   }
+  for (base::RetainingLockspace& mark : o.storage.marks)
+    mark.exceptions = mark.dead_writers && !o.updates && seed % 3 != 0;
   // A disaster preserves only the marks that all records have. A new mark needs a new ring.
   const bool marked_before = o.faultless || o.disaster != Disaster::none ||
                              (o.change_every == Duration(0) && random.chance(1, 3));
@@ -712,7 +714,7 @@ std::string RunOptions::to_string() const {
   }
   for (const base::RetainingLockspace& mark : storage.marks) {
     text += " retain=" + mark.name + (mark.dead_writers ? ",dead-writers" : "") +
-            (mark.repair ? ",repair" : "");
+            (mark.exceptions ? ",exceptions" : "") + (mark.repair ? ",repair" : "");
   }
   if (storage.mark_at) text += " mark_at_ms=" + ms(*storage.mark_at);
   if (storage.fence_every > Duration(0)) text += " fence_ms=" + ms(storage.fence_every);

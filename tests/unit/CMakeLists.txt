@@ -147,6 +147,7 @@ ringlock_test(lockd_http_test MUTABLE
   LINKS test_cluster)
 ringlock_test(lockd_failures_test MUTABLE
   SOURCES lockd/state/random_retention_test.cc lockd/state/recovery_test.cc lockd/state/retention_test.cc
+    lockd/state/whole_failures_test.cc
   LINKS lockd_state)
 ringlock_test(lockd_loss_test MUTABLE
   SOURCES lockd/clients/loss_detector_test.cc lockd/clients/retention_daemon_test.cc

@@ -61,10 +61,20 @@ AdminResult FailureCommands::fenced() const {
   const auto members = check_cluster();
   if (!members) return base::error(members.error());
 
+  const bool by_instance =
+      members->cluster && members->cluster->format >= base::feature::instance_fencing.format;
+  if (!by_instance && !options_.agent.empty() && !base::is_agent_name(options_.agent)) {
+    return base::error(
+        Failure{kConfig, std::string("this cluster cannot confirm the fencing of one instance yet. "
+                                     "Confirm each failure by its id, or ") +
+                             base::kFinishUpdate});
+  }
+
   // A node that has been removed from the cluster can still have failures.
   protocol::NodeId node{node_id_of(options_.node)};
   const auto ran_there = [&](const ShownFailure& one) {
-    return !one.is_cold_start() && one.agent == options_.agent &&
+    return !one.is_cold_start() &&
+           (by_instance ? one.agent_machine() : one.agent) == options_.agent &&
            (!one.agent.empty() || one.node == node);
   };
   if (options_.agent.empty() && value(node) == 0) {

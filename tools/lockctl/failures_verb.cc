@@ -33,9 +33,10 @@ std::string checked_ticket(const std::string& text) {
 }
 
 std::string checked_fenced_agent(const std::string& text) {
-  return base::is_agent_name(text)
+  return base::names_agent_machine(text)
              ? ""
-             : "an agent name has 1 to 64 letters, digits, dots, hyphens and underscores";
+             : "an agent name has 1 to 64 letters, digits, dots, hyphens and underscores, and so "
+               "has an instance after a slash";
 }
 
 }  // namespace
@@ -63,7 +64,9 @@ void FailuresVerb::add_fenced() {
   fenced_ = verb_->add_subcommand("fenced", "State that a machine has been fenced");
   auto* node = fenced_->add_option("--node", options_.node, "The id or name of the fenced node");
   node->type_name("NODE")->check(checked_node);
-  fenced_->add_option("--agent", options_.agent, "The name of the agent on the fenced machine")
+  fenced_
+      ->add_option("--agent", options_.agent,
+                   "The agent on the fenced machine, as NAME or NAME/INSTANCE")
       ->type_name("AGENT")
       ->check(checked_fenced_agent)
       ->excludes(node);

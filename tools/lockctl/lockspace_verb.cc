@@ -12,8 +12,8 @@ constexpr const char* kRetainFooter =
 until it is confirmed to be harmless, and after a cold start the lockspace grants only recovery
 requests. "lockctl failures" shows what to do then.
 
-The command replaces the earlier options of the lockspace, and returns once the mark is in effect.
-Only root and lockd's user can use it.
+The command replaces the earlier options of the lockspace, and names each one that it removes. It
+returns once the mark is in effect. Only root and lockd's user can use it.
 
 Exit codes: 75 refused, also for any other user, or timed out; 78 the daemon is too old.)";
 
@@ -65,6 +65,10 @@ void LockspaceVerb::add_retain(CLI::App& verb) {
       "Also retain the CW, PW and EX locks of a process that exits without releasing them");
   auto* repair = retain_->add_flag("--repair", mark.repair,
                                    "Keep retained locks until the data has been repaired");
+  retain_
+      ->add_flag("--exceptions", mark.exceptions,
+                 "Also retain such locks if an exception ends their block in Python or C++")
+      ->needs(dead_writers);
   retain_->add_flag("--off", retain_options_.off, "Stop retaining locks in this lockspace")
       ->excludes(dead_writers)
       ->excludes(repair);

@@ -209,7 +209,7 @@ PAGES = {
     },
     "ticket": {
         "lock_ticket_new lock_ticket_wait lock_ticket_obstacle lock_ticket_advice lock_ticket_read lock_ticket_end "
-        "lock_ticket_release_sent lock_ticket_free": "follow an operation without callbacks",
+        "lock_ticket_abort lock_ticket_release_sent lock_ticket_free": "follow an operation without callbacks",
         "lock_ticket_connect lock_ticket_lease_ms lock_ticket_close": "connect a language binding",
         "lock_ticket_acquire lock_ticket_share lock_ticket_keep lock_ticket_token lock_ticket_valid_for_ns "
         "lock_ticket_revocation":

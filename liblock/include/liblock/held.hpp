@@ -13,6 +13,7 @@
 #include <array>
 #include <chrono>
 #include <climits>
+#include <exception>
 #include <functional>
 #include <map>
 #include <memory>
@@ -154,7 +155,8 @@ class listeners {
 }  // namespace detail
 
 // A lock that is released when this object is destroyed. The exception is a lock that was adopted
-// or requested with LOCK_FLAG_RECOVERY, which stays retained unless you call release().
+// or requested with LOCK_FLAG_RECOVERY, which stays retained unless you call release(). If an
+// exception destroys the object, the release has LOCK_FLAG_ABORT.
 class held {
  public:
   held() = default;
@@ -286,7 +288,9 @@ class held {
   void drop() noexcept {
     if (client_ == nullptr) return;
     forget();
-    const unsigned flags = LOCK_FLAG_FORCE | (recovers_ ? unsigned{LOCK_FLAG_RETAIN} : 0U);
+    const bool unwinds = std::uncaught_exceptions() > exceptions_at_grant_;
+    const unsigned flags = LOCK_FLAG_FORCE | (recovers_ ? unsigned{LOCK_FLAG_RETAIN} : 0U) |
+                           (unwinds ? unsigned{LOCK_FLAG_ABORT} : 0U);
     lock_release_with_async(std::exchange(client_, nullptr), &grant_, flags, nullptr, nullptr,
                             nullptr);
   }
@@ -305,6 +309,7 @@ class held {
     std::swap(value_, other.value_);
     std::swap(revocation_, other.revocation_);
     std::swap(recovers_, other.recovers_);
+    std::swap(exceptions_at_grant_, other.exceptions_at_grant_);
   }
 
   void note(const lock_outcome& outcome) {
@@ -352,6 +357,7 @@ class held {
   std::optional<value_block> value_;
   std::string revocation_;  // Set by a release that failed.
   bool recovers_ = false;
+  int exceptions_at_grant_ = std::uncaught_exceptions();
 };
 
 }  // namespace ringlock

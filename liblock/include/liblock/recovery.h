@@ -38,6 +38,7 @@ typedef struct lock_retention_info {
   int dead_writers; /* The write locks of a process that dies are retained too. */
   int repair;       /* Retained locks wait for a program that repairs the data. */
   int in_effect;    /* All cached locks have been recalled. */
+  int exceptions;   /* Write locks that are released with LOCK_FLAG_ABORT are retained too. */
 } lock_retention_info;
 
 /* Reports whether a lockspace retains locks. Set info->size before the call. */
@@ -48,7 +49,7 @@ enum lock_failure_cause {
   LOCK_CAUSE_STOPPED = 1,   /* Its lease ran out after an orderly stop of its daemon. */
   LOCK_CAUSE_REVOKED = 2,   /* An administrator revoked its session. */
   LOCK_CAUSE_EVICTED = 3,   /* A forced leave ended its session. */
-  LOCK_CAUSE_DIED = 4,      /* It exited without releasing its locks. */
+  LOCK_CAUSE_DIED = 4,      /* It exited without releasing its locks, or aborted its work. */
   LOCK_CAUSE_COLD_START = 5 /* The cluster has forgotten all locks, so the failure has none. */
 };
 
@@ -75,6 +76,7 @@ typedef struct lock_failure {
   char agent[256];  /* The holder's agent, or an empty string. */
   char caller[256]; /* The holder's name as an HTTP caller, or an empty string. */
   char label[256];
+  char instance[65]; /* The instance of the holder's agent, or an empty string. */
 } lock_failure;
 
 /* Return 0 to continue. Any other value stops the listing, which returns that value. */
@@ -141,7 +143,7 @@ LOCK_API int lock_fencing_ticket(lock_client* client, uint64_t* ticket);
 
 /* States that a machine was fenced after `ticket` was issued. This covers the sessions that it had
  * at that time, in all lockspaces. Name either a node, with a NULL `agent`, or an agent, with a
- * `node` of 0.
+ * `node` of 0. If the agent runs with an instance name, write "NAME/INSTANCE".
  *
  * Errors:
  *  - NOT_FOUND: the statement covers no session and no failure.
@@ -162,7 +164,8 @@ LOCK_API int lock_confirm_fencing(lock_client* client, uint32_t node, const char
 LOCK_API int lock_adopt(lock_client* client, const lock_retained* lock, lock_grant* grant);
 
 /* States that the data needs no further repair. This frees the remaining locks of the failure or,
- * after a cold start, opens the lockspace.
+ * after a cold start, opens the lockspace. In that case it also states that all earlier holders
+ * have stopped, and is accepted in the fencing stage too.
  *
  * Errors:
  *  - BUSY: the failure has not reached the repair stage.
@@ -182,8 +185,8 @@ typedef struct lock_repair lock_repair;
  * "ringlock.repair/ID" in the lockspace, so access rules must allow that name. If it fails halfway,
  * the next repair gets both the adopted and the remaining locks.
  *
- * The failure of a cold start has no locks, so check all data. Use LOCK_FLAG_RECOVERY for the locks
- * that you need meanwhile.
+ * The failure of a cold start is ready once its holders have been confirmed to be harmless. It has
+ * no locks, so check all data. Use LOCK_FLAG_RECOVERY for the locks that you need meanwhile.
  *
  * Errors:
  *  - TIMEOUT: no failure became available in time.
@@ -213,7 +216,8 @@ LOCK_API uint64_t lock_repair_valid_for_ns(const lock_repair* repair);
 LOCK_API int lock_repair_commit(lock_repair* repair);
 
 /* Ends a repair without blocking. Locks that lock_repair_commit() has not freed are retained in a
- * new failure, as with LOCK_FLAG_RETAIN. `repair` may be NULL. */
+ * new failure, which is ready once the client has no other lock from before in that lockspace. Its
+ * cause is LOCK_CAUSE_DIED unless the locks were lost. `repair` may be NULL. */
 LOCK_API void lock_repair_close(lock_repair* repair);
 
 #ifdef __cplusplus

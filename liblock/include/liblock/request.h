@@ -103,6 +103,11 @@ enum lock_request_flag {
    * failure with the cause LOCK_CAUSE_LOST (liblock/recovery.h), and any other lockspace frees it.
    */
   LOCK_FLAG_RETAIN = 0x400000,
+  /* For releases: the work under the lock has failed, and has stopped. A lockspace with the option
+   * --exceptions retains a lock in CW, PW or EX with the cause LOCK_CAUSE_DIED, which needs no
+   * confirmation. So does any retaining lockspace for a recovery request. The repair then waits
+   * until the client has released all locks that it holds in that lockspace now. */
+  LOCK_FLAG_ABORT = 0x4,
   /* For requests: make a recovery request, which a retaining lockspace grants even after a cold
    * start. The user must be allowed to administer the lockspace. The lock is retained unless
    * released. */
@@ -268,6 +273,7 @@ LOCK_API int lock_convert_async(lock_client* client, const lock_grant* grant,
  *  - FORCE also releases a converting lock, or a waiting request that grant->id alone identifies.
  *    That operation completes first, with CANCELLED.
  *  - RETAIN leaves the lock to recovery if its lockspace retains locks.
+ *  - ABORT does so only if the lockspace retains locks after exceptions.
  *
  * Errors:
  *  - IN_PROGRESS: the lock is being converted, and FORCE is not set.

@@ -55,6 +55,10 @@ LOCK_API size_t lock_ticket_advice(lock_ticket ticket, char* text, size_t size);
  * the status. */
 LOCK_API int lock_ticket_end(lock_ticket ticket);
 
+/* Works like lock_ticket_end() for a lock whose work has failed. If this is the lock's last ticket,
+ * the release has LOCK_FLAG_ABORT. */
+LOCK_API int lock_ticket_abort(lock_ticket lock);
+
 /* Returns 1 if the release of a lock is pending, but lock_release_nowait() would not wait for it,
  * and otherwise 0. The caller should still wait for the ticket before it closes the connection. */
 LOCK_API int lock_ticket_release_sent(lock_ticket lock);

@@ -25,14 +25,15 @@ from .member_events import (Disconnected, MemberEvent, MemberId, MemberMessage, 
 from .members import GroupMember
 from .ranges import Range
 from .reentrant import RLock
+from .repairs import Repair, RetainedLock
 from .state_files import AsyncStateFile
 
 __all__ = ["AsyncStateFile", "Barrier", "BrokenError", "BusyError", "Client", "DeadlockError", "Disconnected", "Election",
            "Group", "GroupMember", "Held", "Leader", "Leaders", "Lock", "LockError", "LockInfo", "LockTimeoutError", "LossEvent",
            "LostError", "Member", "MemberEvent", "MemberId", "MemberMessage", "MemberView", "Message", "NoSuchMemberError",
-           "Once", "Participant", "Peer", "RLock", "Range", "SaveFailed", "Side", "SkippedError", "Superseded", "Timeout",
-           "TransferError", "UnavailableError", "Undeliverable", "UnknownOutcome", "View", "ViewId", "barrier", "elect", "group",
-           "leader", "leaders", "lock", "lock_all", "member", "once", "rlock", "semaphore"]
+           "Once", "Participant", "Peer", "RLock", "Range", "Repair", "RetainedLock", "SaveFailed", "Side", "SkippedError",
+           "Superseded", "Timeout", "TransferError", "UnavailableError", "Undeliverable", "UnknownOutcome", "View", "ViewId",
+           "barrier", "elect", "group", "leader", "leaders", "lock", "lock_all", "member", "once", "repair", "rlock", "semaphore"]
 
 barrier = _client.barrier
 elect = _client.elect
@@ -43,6 +44,7 @@ lock = _client.lock
 lock_all = _client.lock_all
 member = _client.member
 once = _client.once
+repair = _client.repair
 rlock = _client.rlock
 semaphore = _client.semaphore
 

@@ -18,6 +18,7 @@ from .locks import Lock
 from .members import GroupMember
 from .ranges import Part, Range
 from .reentrant import RLock
+from .repairs import Repair
 from .session import Connectable, Session
 from .state_tasks import RankFunction, StateFunction
 from .waiting import run
@@ -116,6 +117,10 @@ class Client(Connectable):
         socket, lease = self._session.socket, self._session.lease_ms / 1000 or None
         return Client(None if socket is None else os.fsdecode(socket), name=value, rights=False,
                       lease=None if self._session.accepts_less else lease, preferred_lease=lease)
+
+    def repair(self, lockspace: str = "default", *, timeout: Timeout = None) -> Repair:
+        """Returns a context manager that waits for a failure in a retaining lockspace, and holds its locks for the block."""
+        return Repair(self._session, lockspace, timeout)
 
     def barrier(self, name: str | bytes, parties: int, *, lockspace: str = "default") -> Barrier:
         """Returns a barrier for this number of processes, threads or tasks."""

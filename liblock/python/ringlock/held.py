@@ -69,6 +69,7 @@ class Held:
         self.tokens: dict[typing.Any, int] = {}  # The keys are the names or pairs that lock_all() was given.
         self._client, self._ticket = client, Ticket()
         self._end: typing.Callable[[], int] = functools.partial(liblock.lock_ticket_end, self._ticket.number)
+        self._abort: typing.Callable[[], int] = functools.partial(liblock.lock_ticket_abort, self._ticket.number)
 
     def __repr__(self) -> str:
         state = "released" if self.released else "held" if self.is_held() else "lost"
@@ -108,10 +109,10 @@ class Held:
         self._must_confirm = True
         await leave_async([self], None)
 
-    def _begin_release(self) -> int:
+    def _begin_release(self, raised: ExceptionType) -> int:
         """Returns the status that is to be reported."""
         again, self.released = self.released, True
-        status = self._end()
+        status = self._abort() if raised else self._end()
         self._was_lost |= status == library.LOST
         return 0 if again or (status == PENDING and self._confirm_later()) else status
 
@@ -128,18 +129,18 @@ class Held:
 
     def _leave(self, raised: ExceptionType) -> None:
         """Ends a block. A failed release never replaces the block's exception, and an outage does not delay Ctrl-C."""
-        status = self._begin_release()
+        status = self._begin_release(raised)
         if status and (raised is None or issubclass(raised, Exception)):
             run(self._confirm(status, raised))
         elif status == PENDING:
             liblock.lock_ticket_wait(self._ticket.number, _INTERRUPTED_RELEASE_MILLISECONDS)
 
     def __enter__(self) -> Held:
-        blocks.pair(caller(), self, self, self._end)
+        blocks.pair(caller(), self, self, self._abort)
         return self
 
     async def __aenter__(self) -> Held:
-        blocks.pair(caller(), self, self, self._end)
+        blocks.pair(caller(), self, self, self._abort)
         return self
 
     if typing.TYPE_CHECKING:
@@ -152,7 +153,7 @@ class Held:
 
 def leave_async(grants: list[Held], raised: ExceptionType) -> typing.Coroutine[typing.Any, typing.Any, None]:
     """Begins the releases now, and returns a coroutine that waits for their confirmation."""
-    return _confirm_async([(held, held._begin_release()) for held in grants], raised)
+    return _confirm_async([(held, held._begin_release(raised)) for held in grants], raised)
 
 
 async def _confirm_async(releases: list[tuple[Held, int]], raised: ExceptionType) -> None:

@@ -138,6 +138,10 @@ def _load() -> ctypes.CDLL:
         for name, (result, arguments) in _FUNCTIONS.items():
             function = getattr(library, name)
             function.restype, function.argtypes = result, arguments
+        # Version 0.10.0 lacks this function, and releases the lock normally.
+        abort = getattr(library, "lock_ticket_abort", library.lock_ticket_end)
+        abort.restype, abort.argtypes = c_int, (_TICKET,)
+        setattr(library, "lock_ticket_abort", abort)
     except (OSError, AttributeError) as error:
         raise ImportError(f"{error}. Install the package liblock0 in version 0.10.0 or later, or set RINGLOCK_LIBRARY to the "
                           "path of the library.") from None

@@ -31,7 +31,7 @@ def _grants_of(block: blocks.Block, lock: Lock, frame: FrameType | None) -> list
 def _exit(block: blocks.Block, lock: Lock, raised: ExceptionType = None, *_: object) -> None:
     grants = _grants_of(block, lock, caller())
     for held in grants[1:]:
-        held._begin_release()
+        held._begin_release(raised)
     if grants:
         grants[0]._leave(raised)
 
@@ -125,7 +125,7 @@ class Lock:
 
     def __enter__(self) -> Held:
         frame, held = caller(), self._held_type(self._client, self.name)
-        is_paired = blocks.pair(frame, self, held, held._end)
+        is_paired = blocks.pair(frame, self, held, held._abort)
         try:
             run(self._take(held, self._timeout, Requester(current_thread(), statement_of(frame))))
             if not is_paired:
@@ -138,7 +138,7 @@ class Lock:
 
     async def __aenter__(self) -> Held:
         frame, held = caller(), self._held_type(self._client, self.name)
-        is_paired = blocks.pair(frame, self, held, held._end)
+        is_paired = blocks.pair(frame, self, held, held._abort)
         try:
             await run_async(self._take(held, self._timeout, Requester(current_task(), statement_of(frame))))
             if not is_paired:

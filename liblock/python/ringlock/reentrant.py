@@ -10,7 +10,7 @@ from types import FrameType
 
 from . import library
 from .arguments import Default, Timeout
-from .held import Held
+from .held import ExceptionType, Held
 from .library import liblock
 from .locks import Lock
 from .ranges import WHOLE, Bounds, Range, contains, split
@@ -82,8 +82,8 @@ class Level(Held):
     async def release_async(self) -> None:
         self.release()
 
-    def _begin_release(self) -> int:
-        status = super()._begin_release()
+    def _begin_release(self, raised: ExceptionType) -> int:
+        status = super()._begin_release(raised)
         if not liblock.lock_ticket_token(self._ticket.number, 0) and _holding_of(self._key) in (self._holding, None):
             _holdings.pop(self._key, None)
         return status

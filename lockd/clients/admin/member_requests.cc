@@ -115,6 +115,34 @@ protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
   return carry_out(now, peer, std::move(wish), request.query, request.only_try);
 }
 
+namespace {
+
+// Returns null unless the change would free locks that are retained, or are about to be.
+const char* why_mark_must_stay(const State& table, const protocol::SetRetention& request) {
+  const std::string& name = request.lockspace.name;
+  const base::RetainingLockspace* mark = table.find_retaining(base::bytes_of(name));
+  if (mark == nullptr) return nullptr;
+  const bool has_failures = std::ranges::any_of(
+      table.failures().all(), [&](const auto& one) { return one.second.lockspace == name; });
+  if (request.retains) {
+    return has_failures && mark->repair && !request.lockspace.repair
+               ? "the lockspace has failures that wait for a repair; repeat --repair, or recover "
+                 "them first"
+               : nullptr;
+  }
+  if (has_failures)
+    return "the lockspace has failures that are not recovered; see lockctl failures";
+  const auto holds_lock = [&](SessionId id) {
+    return table.locks().holds_in(id, base::bytes_of(name));
+  };
+  return std::ranges::any_of(table.session_table().orphans(), holds_lock)
+             ? "a holder in the lockspace is unreachable; wait until it has returned or its "
+               "failure has been recovered"
+             : nullptr;
+}
+
+}  // namespace
+
 protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
                                               const protocol::SetRetention& request) {
   const std::string& name = request.lockspace.name;
@@ -127,13 +155,8 @@ protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
         "only root and the user that runs lockd may change which lockspaces retain locks; use sudo "
         "on a node");
   if (name == kReservedLockspace) return refuse(kReservedCannotRetain);
-  const auto is_in_lockspace = [&](const auto& failure) {
-    return failure.second.lockspace == name;
-  };
-  if (!request.retains && table != nullptr &&
-      table->find_retaining(base::bytes_of(name)) != nullptr &&
-      std::ranges::any_of(table->failures().all(), is_in_lockspace))
-    return refuse("the lockspace has failures that are not recovered; see lockctl failures");
+  if (const char* why = table != nullptr ? why_mark_must_stay(*table, request) : nullptr)
+    return refuse(why);
 
   MemberWish wish;
   wish.kind = request.retains ? MemberWish::Kind::retain : MemberWish::Kind::stop_retaining;

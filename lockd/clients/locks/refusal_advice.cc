@@ -51,7 +51,7 @@ class RefusalAdvice {
     }
     if (status_ != Status::not_found) return {};
     return "this machine has no failed holder that is older than the ticket, so nothing was "
-           "confirmed; \"lockctl failures\" lists the failures";
+           "confirmed; \"lockctl failures\" lists the failures and their machines";
   }
 
   std::string operator()(const JoinLockspace& join) const {
@@ -83,6 +83,11 @@ class RefusalAdvice {
   }
 
   std::string on_lockspace(const std::string& lockspace) const {
+    const auto own = table_.failures().find_open(session_.id, lockspace);
+    if (status_ == Status::deadlock && own && table_.failures().find(*own)->gathers) {
+      return "this program has left locks to be repaired, and their repair waits for its other "
+             "locks in the lockspace; release those first";
+    }
     if (status_ == Status::too_many_locks && retains(lockspace) && !table_.lets_fail(session_)) {
       return "this user has too many failures to get new locks in a retaining lockspace; recover "
              "some of those that \"lockctl failures\" lists";

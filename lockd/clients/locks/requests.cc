@@ -228,7 +228,8 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire
 void Requests::on(Instant now, ConnectionId id, const protocol::Release& release) {
   SessionSlot* slot = hear(now, id, release);
   if (slot == nullptr) return;
-  if (!base::legal_release(release.flags & ~base::lock_flag::lost)) {
+  if (!base::legal_release(release.flags &
+                           ~(base::lock_flag::lost | base::lock_flag::of_whole_failures))) {
     return answers_.answer(now, *slot, release.request, protocol::Answer::invalid);
   }
   const bool lost = may_be_lost(id, *slot, release);
@@ -245,6 +246,11 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Release& release
   }
   old_libraries_.on(now, slot->id, release);
   protocol::Release ordered = release;
+  if ((release.flags & base::lock_flag::of_whole_failures) != 0) {
+    const MemberSetPtr set = replica_.member_set();
+    if (set == nullptr || set->format < feature::retention.format)
+      ordered.flags &= ~base::lock_flag::of_whole_failures;
+  }
   ordered.flags |= lost ? base::lock_flag::lost : rights_.wish(now, *slot, release.lock);
   take(now, *slot, ordered);
 }

@@ -42,6 +42,8 @@ bool may_see_label(const State& table, const Reader& reader, SessionId id) {
 protocol::FailureInfo describe_failure(const State& table, SessionId id, std::int32_t clock_set) {
   const Failure& failure = *table.failures().find(id);
   const Session& session = *table.find(id);
+  const base::SessionText text = base::parse_session_text(session.uid, session.program);
+  const auto instance = text.caller ? std::nullopt : base::parse_owner(text.owner).instance;
   return {.id = id,
           .lockspace = failure.lockspace,
           .cause = failure.cause,
@@ -55,7 +57,8 @@ protocol::FailureInfo describe_failure(const State& table, SessionId id, std::in
           .presence = presence_of(table, failure, session),
           .uid = session.uid,
           .pid = session.pid,
-          .label = base::label_of_session(session.uid, session.program)};
+          .label = std::string(text.label),
+          .instance = std::string(instance.value_or("").substr(0, base::kAgentNameBytesMax))};
 }
 
 // A ticket or an id above the recorded ceiling could be drawn again after a cold start.
@@ -73,6 +76,7 @@ protocol::Retention answer(const Replica& replica, const Reader& reader, std::in
   };
   const State* table = reportable_table(replica);
   protocol::Retention page{query.query, table != nullptr};
+  page.detailed = query.detailed;
   if (const MemberSetPtr set = replica.member_set()) {
     for (const base::RetainingLockspace& mark : set->settings.retaining) {
       // A holder needs the mark of its lockspace even if it may not read the locks.

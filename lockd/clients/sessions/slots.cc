@@ -14,7 +14,19 @@ using Phase = SessionSlot::Phase;
 
 bool is_release_of_lost_lock(const std::pair<const RequestId, Command::Body>& request) {
   const auto* release = std::get_if<Release>(&request.second);
-  return release != nullptr && (release->flags & base::lock_flag::lost) != 0;
+  return release != nullptr && base::reports_loss(release->flags);
+}
+
+// Returns whether the session has an aborted release that may have to retain its lock.
+bool aborts_retained_work(const SessionSlot& slot, const State* table) {
+  return std::ranges::any_of(slot.unanswered, [&](const auto& request) {
+    const auto* release = std::get_if<Release>(&request.second);
+    if (release == nullptr || (release->flags & base::lock_flag::aborted) == 0) return false;
+    if (table == nullptr) return true;
+    const auto lock = table->find_lock(slot.id, release->lock);
+    const auto* mark = lock ? table->find_retaining(lock->on.lockspace) : nullptr;
+    return mark != nullptr && mark->exceptions;
+  });
 }
 
 }  // namespace
@@ -155,6 +167,9 @@ void Slots::order_close(Instant now, SessionSlot& slot, Close::Cause cause) {
   if (std::ranges::any_of(slot.unanswered, is_release_of_lost_lock) &&
       !MUTANT("loss_dropped_with_delayed_release"))
     cause = Close::Cause::lost;
+  if (cause == Close::Cause::orderly && aborts_retained_work(slot, replica_.last_table()) &&
+      !MUTANT("abort_dropped_at_close"))
+    cause = Close::Cause::exited;
   if (cause != Close::Cause::orderly && old_libraries_.detector(slot.id) != nullptr) {
     for (auto& [request, body] : slot.unanswered) {
       auto* release = std::get_if<Release>(&body);

@@ -21,6 +21,7 @@ class Failure:
     node_name: str | None
     agent: str | None
     caller: str | None
+    agent_instance: str | None = None
 
     @property
     def is_unconfirmed_loss(self) -> bool:
@@ -78,8 +79,9 @@ class Policy:
         if failure.caller is not None:
             return f"HTTP caller {failure.caller} is not fenced, because it belongs to no machine; {confirm}"
         if failure.agent is not None:  # [rule 6]
-            return (f"the machine of agent {failure.agent} is not fenced, because the cluster cannot tell whether it is "
-                    f"absent; {_manual_fencing('--agent', failure.agent)}")
+            agent = "/".join(filter(None, (failure.agent, failure.agent_instance)))
+            return (f"the machine of agent {agent} is not fenced, because the cluster cannot tell whether it is absent; "
+                    f"{_manual_fencing('--agent', agent)}")
         refused = f"node {failure.node} is not fenced, because"
         if failure.presence == "stopped":
             return f"{refused} its daemon was stopped in an orderly way; {confirm}"

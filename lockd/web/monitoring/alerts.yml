@@ -127,7 +127,7 @@ groups:
 
       # Time alone ends none of these three. The delays leave room for automatic fencing and repair.
       - alert: RinglockFencingAwaited
-        expr: max by (job, cluster, failure, cause, stage, machine) (ringlock_failure_info{stage="fencing"})
+        expr: max by (job, cluster, failure, cause, stage, machine) (ringlock_failure_info{stage="fencing", cause!="cold_start"})
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -143,7 +143,7 @@ groups:
           description: "\"lockctl failures show {{ $labels.failure }}\" lists the locks. Start the recovery program, or repair the data yourself and run: lockctl failures recovered {{ $labels.failure }}"
 
       - alert: RinglockLockspaceClosed
-        expr: max by (job, cluster, failure, cause, stage, machine) (ringlock_failure_info{stage="repair", cause="cold_start"})
+        expr: max by (job, cluster, failure, cause, stage, machine) (ringlock_failure_info{stage!="lease", cause="cold_start"})
         for: 1m
         labels: {severity: critical}
         annotations:

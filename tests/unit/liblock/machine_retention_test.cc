@@ -48,6 +48,52 @@ TEST_CASE("the release of a lost lock and the close before its answer say so [sa
   }
 }
 
+std::vector<base::LockFlags> flags_of_releases(LosingWire& wire) {
+  wire.drain();
+  std::vector<base::LockFlags> found;
+  for (const auto& release : wire.all_sent<protocol::Release>())
+    found.push_back(release.flags & (base::lock_flag::of_whole_failures | base::lock_flag::lost));
+  return found;
+}
+
+TEST_CASE("each release of a lost lock but the last says that more follow [safety rule 126]") {
+  using namespace base::lock_flag;
+  for (const bool is_old : {false, true}) {
+    LosingWire wire(static_cast<std::uint16_t>(base::feature::whole_failures.version - is_old));
+    for (const char* name : {"a", "b", "c"}) wire.hold(name, 1);
+    wire.reach_deadline();
+    wire.end_margin();
+    const base::LockFlags early = is_old ? lost : lost | more;
+    CHECK(flags_of_releases(wire) == std::vector{early, early, lost});
+  }
+}
+
+TEST_CASE("after an abort, releases say that more follow until its lockspace's locks are gone") {
+  using namespace base::lock_flag;
+  LosingWire wire;
+  const RequestId elsewhere = *wire.machine.acquire(wire.now, LockRequest{"other", "a", Mode::ex});
+  wire.drain();
+  wire.say(protocol::Reply{elsewhere, Answer::granted, Mode::ex, Token{1}, 0, {}, wire.note(), ""});
+  const RequestId journal = wire.hold("journal", 2);
+  REQUIRE(wire.machine.release(wire.now, wire.hold("block", 3), aborted, {}));
+  CHECK(flags_of_releases(wire) == std::vector{aborted | more});
+  const RequestId later = wire.hold("later", 4);
+  for (const RequestId lock : {wire.hold("brief", 5), elsewhere, journal, later})
+    REQUIRE(wire.machine.release(wire.now, lock, 0, {}));
+  CHECK(flags_of_releases(wire) == std::vector<base::LockFlags>{more, 0, 0, 0});
+  CHECK_FALSE(wire.close_says_lost());
+}
+
+TEST_CASE("a close that overtakes an aborted release says that locks are lost") {
+  LosingWire wire;
+  std::vector<RequestId> locks;
+  for (std::uint64_t i = 0; i <= protocol::kRequestWindow; ++i)
+    locks.push_back(wire.hold(std::to_string(i), 1));
+  for (const RequestId lock : locks)
+    REQUIRE(wire.machine.release(wire.now, lock, base::lock_flag::aborted, {}));
+  CHECK(wire.close_says_lost());
+}
+
 TEST_CASE("a close notices a deadline that has just passed") {
   LosingWire wire;
   wire.hold("a", 1);

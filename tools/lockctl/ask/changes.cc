@@ -215,9 +215,20 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, const RaiseToke
 
 base::Result<MembersChanged, Failure> apply_change(Query& query, const RetainOptions& options,
                                                    const Progress& progress) {
-  return carry_out(query,
-                   protocol::SetRetention{0, options.lockspace, !options.off, 0, options.dry_run},
-                   options.from, options.wait, progress);
+  const base::RetainingLockspace& wanted = options.lockspace;
+  const auto before = query.failures(wanted.name, {}, 0);
+  auto result =
+      carry_out(query, protocol::SetRetention{0, wanted, !options.off, 0, options.dry_run},
+                options.from, options.wait, progress);
+  if (!result || options.off || !before || before->marks.empty()) return result;
+  using Mark = base::RetainingLockspace;
+  for (const auto& [option, name] :
+       {std::pair{&Mark::dead_writers, "--dead-writers"}, std::pair{&Mark::repair, "--repair"},
+        std::pair{&Mark::exceptions, "--exceptions"}}) {
+    if (before->marks.front().lockspace.*option && !(wanted.*option))
+      result->text += std::string("; this removes its option ") + name;
+  }
+  return result;
 }
 
 base::Result<MembersChanged, Failure> apply_change(Query& query,

@@ -18,6 +18,7 @@ constexpr std::uint32_t kExportVersion = 1;
 
 // An older lockctl must refuse a file with marks, because it would silently leave them out.
 constexpr std::uint32_t kExportVersionWithMarks = 2;
+constexpr std::uint32_t kExportVersionWithExceptions = 3;
 
 constexpr std::uint32_t kExportedIdMax = std::numeric_limits<std::uint32_t>::max();
 constexpr std::uint32_t kExportedSessionsMax = 16384;
@@ -81,7 +82,8 @@ std::vector<base::RetainingLockspace> import_marks(const Json& file) {
   std::vector<base::RetainingLockspace> marks;
   for (const Json& mark : import_list(file, "retaining_lockspaces")) {
     marks.push_back({import_bytes(mark, "name", base::AccessRule::kLockspaceBytesMax),
-                     mark.at("dead_writers").get<bool>(), mark.at("repair").get<bool>()});
+                     mark.at("dead_writers").get<bool>(), mark.at("repair").get<bool>(),
+                     mark.value("exceptions", false)});
     if (marks.back().name.empty()) throw std::invalid_argument("the name of a lockspace is empty");
   }
   if (marks.size() > base::kRetainingLockspacesMax)
@@ -93,7 +95,7 @@ std::vector<base::RetainingLockspace> import_marks(const Json& file) {
 
 Settings import_settings(const Json& file) {
   const auto version = import_number(file.at("ringlock_export"), "ringlock_export", kExportedIdMax);
-  if (version != kExportVersion && version != kExportVersionWithMarks)
+  if (version < kExportVersion || version > kExportVersionWithExceptions)
     throw std::invalid_argument("it was written by a newer version");
   Settings settings;
   settings.cluster = file.at("cluster").get<std::string>();
@@ -112,7 +114,7 @@ Settings import_settings(const Json& file) {
   }
   settings.sessions_per_user =
       import_number(file.at("sessions_per_user"), "sessions_per_user", kExportedSessionsMax);
-  if (version == kExportVersionWithMarks || file.contains("retaining_lockspaces"))
+  if (version >= kExportVersionWithMarks || file.contains("retaining_lockspaces"))
     settings.retaining = import_marks(file);
   if (!file.contains("banned_agents")) return settings;
   for (const Json& name : import_list(file, "banned_agents")) {
@@ -154,6 +156,9 @@ std::string file_of(const Settings& settings) {
     file["retaining_lockspaces"].push_back({{"name", export_bytes(mark.name)},
                                             {"dead_writers", mark.dead_writers},
                                             {"repair", mark.repair}});
+    if (!mark.exceptions) continue;
+    file["retaining_lockspaces"].back()["exceptions"] = true;
+    file["ringlock_export"] = kExportVersionWithExceptions;
   }
   return file.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
 }

@@ -19,7 +19,7 @@ struct RetainingRig : LeaseRig {
   }
 
   void mark() {
-    const protocol::SetRetention wish{1, {"default", true, true}};
+    const protocol::SetRetention wish{1, {"default", true, true, true}};
     for (int turns = 0;
          query<protocol::ChangeAnswer>(0, wish).outcome != protocol::ChangeOutcome::done; ++turns) {
       REQUIRE(turns < 100);
@@ -112,6 +112,55 @@ TEST_CASE("retaining: an exit does not retain a lock whose ordinary release is s
       holder.client->answer(holder.client->release(holder.lock.request, holder.lock.token)));
   holder.client->hang_up();
   CHECK(rig.table().counts().locks == 0);
+}
+
+TEST_CASE("retaining: a close does not free a lock whose aborted release is still delayed") {
+  RetainingRig rig;
+  Holder holder = rig.hold(0, "a");
+  rig.resume(holder, 1);
+  holder.client->send(
+      protocol::Release{{RequestId{9}, {}, rig.cluster.now},
+                        {holder.lock.request, holder.lock.token, base::lock_flag::aborted}});
+  REQUIRE(rig.causes().empty());
+  holder.client->send(protocol::Close{});
+  CHECK(rig.causes() == Causes{FailureCause::died});
+}
+
+TEST_CASE("retaining: a keep-alive withdraws the confirmation that its machine was fenced") {
+  RetainingRig rig;
+  Peer machine;
+  machine.uid = kFirstUidOfAgents;
+  machine.agent = "web";
+  Client& remote = rig.cluster.connect(0, machine, 9);
+  remote.hello();
+  RightsRig::take(remote, "a");
+  const auto is_fenced = [&] {
+    return std::ranges::any_of(rig.table().failures().suspects(),
+                               [](const auto& one) { return one.second.fenced; });
+  };
+  rig.order(*rig.open(1).client, operations::ConfirmFencing{{}, "web", rig.table().next_token()});
+  REQUIRE(is_fenced());
+  remote.keepalive();
+  CHECK_FALSE(is_fenced());
+  CHECK(rig.table().counts().locks == 1);
+}
+
+TEST_CASE("retaining: a mark stays while it protects a failure or an unreachable holder") {
+  RetainingRig rig;
+  const auto refusal = [&](const protocol::SetRetention& wish) {
+    const auto answer = rig.query<protocol::ChangeAnswer>(0, wish);
+    return answer.outcome == protocol::ChangeOutcome::refused ? answer.text : "";
+  };
+  const protocol::SetRetention off{1, {"default"}, false, 0, true};
+  const protocol::SetRetention without_repair{1, {"default", true}, true, 0, true};
+  rig.hold(1, "a");
+  CHECK(refusal(off).empty());
+  rig.cluster.kill(1);
+  rig.cluster.form({0, 2});
+  CHECK(refusal(off).find("unreachable") != std::string::npos);
+  CHECK(refusal(without_repair).empty());
+  rig.cluster.pass(5s);
+  CHECK(refusal(without_repair).find("--repair") != std::string::npos);
 }
 
 TEST_CASE("retaining: the release of a lost lock leaves no cache entry") {

@@ -61,14 +61,15 @@ class RetentionHistory {
   const std::set<base::FailureCause>& causes() const { return causes_; }
 
  private:
-  // A failure in the first stage has a running wait, or a holder whose end is under way.
+  // A failure in the first stage has a running wait, or a holder that owes it locks.
   void check_can_proceed(SessionId id, const Failure& failure) {
     const State& state = steady_.state;
     causes_.insert(failure.cause);
     if (state.stage_of(id) != base::FailureStage::lease || state.cold()) return;
     const Session* holder = state.find(failure.holder);
-    REQUIRE(
-        (state.find(id)->mark() || (holder != nullptr && (holder->dead() || holder->orphaned()))));
+    const bool is_awaited = holder != nullptr && (holder->dead() || holder->orphaned() ||
+                                                  (failure.gathers && !holder->ended()));
+    REQUIRE((state.find(id)->mark() || is_awaited));
   }
 
   RandomCommands::Sent next() {
@@ -76,6 +77,10 @@ class RetentionHistory {
     if (random_.chance(1, 40)) return {kOne, NodeStopping{}};
     if (random_.chance(1, 8)) return commands_.next_http(state);
     RandomCommands::Sent sent = commands_.next(state);
+    if (auto* release = std::get_if<Release>(&sent.body)) {
+      if (random_.chance(1, 4)) release->flags |= base::lock_flag::aborted;
+      if (random_.chance(1, 4)) release->flags |= base::lock_flag::more;
+    }
     if (auto* close = std::get_if<Close>(&sent.body)) {
       close->cause = static_cast<Close::Cause>(random_.below(3));
     } else if (auto* release = std::get_if<Release>(&sent.body)) {

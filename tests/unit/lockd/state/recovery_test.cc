@@ -94,15 +94,21 @@ TEST_CASE_FIXTURE(RetentionRig, "a machine behind an agent counts as itself [saf
   CHECK(confirm_fencing(state.next_token(), "caller:web1") == Status::not_found);
 }
 
-TEST_CASE_FIXTURE(RetentionRig, "the name of an instance is not part of its agent's name") {
-  Client remote = program(kOne, kFirstUidOfAgents, "web1/web2: writer");
-  lock(remote, "a");
+TEST_CASE_FIXTURE(RetentionRig,
+                  "a confirmation covers one instance of an agent [safety rule 104]") {
+  const std::vector<std::string> machines = {"web", "web/a", "web/b", "a"};
+  for (const std::string& machine : machines) {
+    Client remote = program(kOne, kFirstUidOfAgents, machine + ": writer");
+    lock(remote, machine);
+  }
   cut_off();
   let_time_pass();
-  confirm_fencing(state.next_token(), "web2");
-  CHECK(!is_free("a"));
-  confirm_fencing(state.next_token(), "web1");
-  CHECK(is_free("a"));
+  CHECK(confirm_fencing(state.next_token(), "web/c") == Status::not_found);
+  for (const std::string& machine : machines) {
+    CHECK(!is_free(machine));
+    CHECK(confirm_fencing(state.next_token(), machine) == Status::done);
+    CHECK(is_free(machine));
+  }
 }
 
 TEST_CASE_FIXTURE(RetentionRig,
@@ -185,7 +191,12 @@ TEST_CASE_FIXTURE(RetentionRig, "after a cold start only recovery gets locks [sa
   waiting.push_back(ask(holder, operations::AcquireAll{0, {}, 0, {{"disk", "b"}}}));
   CHECK(acquire(holder, "in another lockspace").status == Status::granted);
   CHECK(recover(earlier, Recover::Step::finish) == Status::not_found);
-  recover(failure);
+  CHECK(stage() == FailureStage::fencing);
+  SUBCASE("the holders are confirmed first") {
+    recover(failure);
+    CHECK(stage() == FailureStage::repair);
+  }
+  SUBCASE("one statement covers the holders and the data") {}
   let_time_pass();
   CHECK(!is_free("c"));
   CHECK(state.counts().waiting == waiting.size());

@@ -1,0 +1,58 @@
+// Decides which releases say that more locks of the same failure will follow [safety rule 126].
+// After work has failed in a lockspace, they do so until all locks that were held there are gone.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <unordered_map>
+
+#include "base/bytes.h"
+#include "base/hash.h"
+
+namespace liblock {
+
+class FailedWork {
+ public:
+  // What a lock remembers. A lock that is not counted, such as a cached one, has the default.
+  struct Place {
+    std::uint32_t lockspace = 0;  // Two names with the same hash only delay each other's repair.
+    std::uint32_t failure = 0;    // The lockspace's latest failure at the time of the grant.
+  };
+
+  Place add(std::string_view name) {
+    const auto key = static_cast<std::uint32_t>(base::hash_bytes(0, base::bytes_of(name))) | 1;
+    Lockspace& lockspace = lockspaces_[key];
+    ++lockspace.held;
+    return {key, lockspace.failure};
+  }
+
+  // All locks that are held in this lockspace now belong to the failure.
+  void fail(const Place& lock) {
+    if (lock.lockspace == 0) return;
+    Lockspace& lockspace = lockspaces_.at(lock.lockspace);
+    ++lockspace.failure;
+    lockspace.awaited = lockspace.held;
+  }
+
+  // Returns whether a failure still awaits other locks.
+  bool remove(const Place& lock) {
+    if (lock.lockspace == 0) return false;
+    Lockspace& lockspace = lockspaces_.at(lock.lockspace);
+    if (lock.failure != lockspace.failure) --lockspace.awaited;
+    const bool awaits_more = lockspace.awaited > 0;
+    if (--lockspace.held == 0) lockspaces_.erase(lock.lockspace);
+    return awaits_more;
+  }
+
+ private:
+  struct Lockspace {
+    std::size_t held = 0;
+    std::size_t awaited = 0;  // So many of those were granted before the latest failure.
+    std::uint32_t failure = 0;
+  };
+
+  std::unordered_map<std::uint32_t, Lockspace> lockspaces_;  // Each has a lock.
+};
+
+}  // namespace liblock
