@@ -204,6 +204,9 @@ inline constexpr Feature cold_fencing{13, 1, "fencing after a cold start"};
 // A confirmation of fencing covers one instance of an agent [safety rule 104].
 inline constexpr Feature instance_fencing{13, 12, "confirmations for one instance of an agent"};
 
+// Failures belong to machines, and daemons vouch for their own holders [safety rules 129 to 136].
+inline constexpr Feature machines{13, 12, "the options --trust-exits and --members-only"};
+
 // The daemon lists the programs that use an outdated library.
 inline constexpr Feature old_clients{1, 12, "lists of outdated clients"};
 

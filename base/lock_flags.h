@@ -81,8 +81,11 @@ inline constexpr LockFlags aborted = 0x4;
 // In a release, it says that more locks of the same failure will follow [safety rule 126].
 inline constexpr LockFlags more = 0x2;
 
-// These two need feature::whole_failures.
-inline constexpr LockFlags of_whole_failures = aborted | more;
+// In a release with `lost`, it says that the program has asked to retain a valid lock.
+inline constexpr LockFlags abandoned = 0x40000;
+
+// These three need feature::whole_failures.
+inline constexpr LockFlags of_whole_failures = aborted | more | abandoned;
 
 // The table sets these, and no request can carry them [safety rules 101, 105, 106].
 inline constexpr LockFlags retained = 0x200000;  // The lock is an orphan of a failure.

@@ -25,6 +25,7 @@ ringlock_library(liblock_core MUTABLE
     client/conversions.cc
     client/daemon_connection.cc
     client/grants.cc
+    client/holder_notes.cc
     client/lent_locks.cc
     client/locks.cc
     client/lockspaces.cc
@@ -59,6 +60,7 @@ add_library(liblock_objects OBJECT
   api/lockspace.cc
   api/loss_alarm.cc
   api/members.cc
+  api/note_files.cc
   api/owner.cc
   api/query.cc
   api/recovery.cc

@@ -29,6 +29,9 @@ ringlock_library(lockd_state MUTABLE COUNTED
     state/locks.cc
     state/lockspace_rules.cc
     state/lockspace_table.cc
+    state/machine_rules.cc
+    state/machines.cc
+    state/members_only.cc
     state/minimum_holds.cc
     state/node_boots.cc
     state/node_return_rules.cc
@@ -110,6 +113,9 @@ ringlock_library(lockd_core MUTABLE COUNTED
     clients/queries/retention_queries.cc
     clients/queries/ring_queries.cc
     clients/queries/watchers.cc
+    clients/recovery/fencing_targets.cc
+    clients/recovery/notes.cc
+    clients/recovery/vouching.cc
     clients/sessions/answers.cc
     clients/sessions/early_renewals.cc
     clients/sessions/lapse_detector.cc
@@ -155,6 +161,7 @@ ringlock_library(lockd_shell
     shell/disk/disk_probe.cc
     shell/disk/format1_proof.cc
     shell/disk/marked_file.cc
+    shell/disk/note_folder.cc
     shell/disk/record_file.cc
     shell/disk/record_store.cc
     shell/disk/record_writer.cc

@@ -16,6 +16,12 @@ std::function<std::uint64_t()> drawn_from(std::function<Secret()> draw_secret) {
   };
 }
 
+DaemonConfig with_host(DaemonConfig config, const std::optional<Record>& record) {
+  config.sessions.host = {machine_of(config.replica, record), config.replica.boot_id};
+  config.sessions.has_machine_id = config.replica.machine_id != 0 && config.replica.boot_id != 0;
+  return config;
+}
+
 }  // namespace
 
 DaemonConfig DaemonConfig::from(const ReplicaConfig& replica) {
@@ -37,13 +43,13 @@ DaemonConfig DaemonConfig::from(const ReplicaConfig& replica) {
 
 Daemon::Daemon(const DaemonConfig& config, base::Processor self, std::optional<Record> record,
                std::function<Secret()> draw_secret)
-    : config_(config),
+    : config_(with_host(config, record)),
       replica_(config.replica, self, std::move(record)),
       queries_(config_.queries, self, replica_),
       members_(config_.members, self, replica_, config_.queries.ring, drawn_from(draw_secret)),
       instances_(config.instances, self),
       watchers_(config.watchers, queries_),
-      clients_(config.sessions, self, replica_, queries_, members_, instances_, watchers_,
+      clients_(config_.sessions, self, replica_, queries_, members_, instances_, watchers_,
                std::move(draw_secret)) {}
 
 void Daemon::handle_event(Instant now, evs::Event&& event, std::optional<Instant> delivered) {

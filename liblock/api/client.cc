@@ -88,8 +88,13 @@ void Client::read_all() {
       machine_.handle_disconnected(now);
       return;
     }
-    if (auto page = link_.take_memory(base::kSharedPageBytes))
-      machine_.attach(protocol::places_in(std::move(page)));
+    if (Descriptor passed = link_.take_descriptor()) {
+      if (auto page = base::map_shared_memory(passed.get())) {
+        machine_.attach(protocol::places_in(std::move(page)));
+      } else {
+        notes_.take(std::move(passed), machine_);
+      }
+    }
     if (!bytes->empty()) machine_.handle_bytes(now, *bytes);
     something_read_ = something_read_ || !bytes->empty();
     if (bytes->size() < Link::kReadBytes) return;
@@ -130,6 +135,7 @@ void Client::set_signs() {
 // perhaps for just these bytes.
 void Client::pass_on() {
   bool happened = std::exchange(something_read_, false);
+  notes_.write_updates(machine_);
   while (auto bytes = machine_.poll_transmit()) {
     link_.write(*bytes);
     happened = true;
@@ -160,16 +166,30 @@ int Client::connect() {
   return unavailable();
 }
 
-void Client::close() {
+void Client::close(std::optional<base::NoteState> statement) {
   if (!forked()) {
     Lock lock(mutex_);
     await_releases(lock);
     wake();
     renewal_.stop(lock);
     machine_.close(read_clocks());
+    if (statement) machine_.notes().declare(*statement);
+    notes_.write_updates(machine_);
     while (auto bytes = machine_.poll_transmit()) link_.write(*bytes);
   }
   link_ = Link();
+}
+
+void Client::withhold_exit() {
+  const Lock lock(mutex_);
+  machine_.notes().withhold_exit();
+  notes_.write_updates(machine_);
+}
+
+void Client::declare_job_ended() {
+  const Lock lock(mutex_);
+  machine_.notes().declare(base::NoteState::job_ended);
+  notes_.write_updates(machine_);
 }
 
 // Only this client can repeat a release that an outage has dropped.

@@ -29,6 +29,7 @@
 #include "liblock/api/hot_locks.h"
 #include "liblock/api/link.h"
 #include "liblock/api/loss_alarm.h"
+#include "liblock/api/note_files.h"
 #include "liblock/api/owner.h"
 #include "liblock/api/polling.h"
 #include "liblock/api/renewal.h"
@@ -78,12 +79,18 @@ class Client {
 
   // All of these are as in the headers, and answer their errors.
   int connect();
-  void close();
+  void close(std::optional<base::NoteState> statement = {});
   int dispatch();
 
   // Makes asynchronous calls, and then runs the callbacks that are due without reading the socket.
   // A lock that is lent then costs no system call.
   void call_and_dispatch(const std::function<void()>& calls);
+
+  // The program starts processes that may outlive it, so its exit proves nothing.
+  void withhold_exit();
+
+  // All those processes have ended, and the program will take no more locks.
+  void declare_job_ended();
 
   // Answers the error, and keeps the reason for lock_advice().
   int refuse(int error, std::string advice);
@@ -361,6 +368,7 @@ class Client {
   Link link_;
   std::function<void(int)> share_socket_;
   ClientMachine machine_;
+  NoteFiles notes_;
   bool something_read_ = false;  // Since pass_on().
   int connect_errno_ = 0;        // Of the last attempt; 0 if it succeeded.
   int refused_ = 0;              // The last refusal, as an error; 0 since we were welcome.

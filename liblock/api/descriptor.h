@@ -29,6 +29,7 @@ class Descriptor {
     if (fd_ >= 0) ::close(fd_);
     fd_ = -1;
   }
+  void leak() { fd_ = -1; }
   int get() const { return fd_; }
   explicit operator bool() const { return fd_ >= 0; }
 

@@ -98,7 +98,7 @@ std::optional<base::Bytes> Link::read() {
 }
 
 std::shared_ptr<void> Link::take_memory(std::size_t bytes) {
-  const Descriptor came = std::exchange(memory_, Descriptor());
+  const Descriptor came = take_descriptor();
   return came ? base::map_shared_memory(came.get(), bytes) : nullptr;
 }
 

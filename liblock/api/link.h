@@ -41,6 +41,9 @@ class Link {
   // The shared memory that came with the last bytes that were read, if some of this size did.
   std::shared_ptr<void> take_memory(std::size_t bytes);
 
+  // Any descriptor that came with those bytes.
+  Descriptor take_descriptor() { return std::exchange(memory_, Descriptor()); }
+
   // Reads of one turn: what is left shows at the next poll.
   static constexpr int kReadsMax = 8;
 

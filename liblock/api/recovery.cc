@@ -76,7 +76,10 @@ int lock_retention(lock_client* client, const char* lockspace, lock_retention_in
     if (const int error = liblock::read_retention(client, name, retention)) return error;
     lock_retention_info found{};
     for (const auto& [mark, in_effect] : retention.marks)
-      found = {sizeof found, 1, mark.dead_writers, mark.repair, in_effect, mark.exceptions};
+      found = {sizeof found,      1,
+               mark.dead_writers, mark.repair,
+               in_effect,         mark.exceptions,
+               mark.trust_exits,  mark.members_only};
     liblock::write_sized(found, info);
     return 0;
   });
@@ -128,6 +131,12 @@ int lock_confirm_failure(lock_client* client, const char* lockspace, uint64_t fa
 
 int lock_declare_recovered(lock_client* client, const char* lockspace, uint64_t failure) {
   return take_step(client, lockspace, failure, RecoveryStep::finish);
+}
+
+void lock_close_stopped(lock_client* client) {
+  if (client == nullptr) return;
+  client->client.close(base::NoteState::stopped);
+  if (!client->client.forked()) delete client;
 }
 
 int lock_fencing_ticket(lock_client* client, uint64_t* ticket) {

@@ -328,6 +328,12 @@ void ClientMachine::report_loss(Instant now) {
   });
 }
 
+bool ClientMachine::take_note(const base::NoteName& name) {
+  if (common_.closing || session_.id() != name.session) return false;
+  common_.notes.add(name, !grants_.cached().empty());
+  return true;
+}
+
 bool ClientMachine::has_unreleased_loss() const {
   return grants_.any_given_up() || common_.requests.releases_lost_lock();
 }
@@ -385,6 +391,7 @@ void ClientMachine::lose_session() {
   common_.requests.on_new_session();
   lockspaces_.on_new_session();
   session_.end();
+  common_.notes.end_session();
   grants_.on_session_lost();
   common_.tell(SessionLost{});
 }
@@ -437,6 +444,7 @@ void ClientMachine::close(Instant now) {
   if (tell) connection_.send(protocol::Close{lost && connection_.knows(base::feature::retention)});
   common_.closing = true;
   grants_.clear();
+  common_.notes.end_session();
   if (!connection_.exists()) {
     common_.tell(Closed{});
   } else if (!tell) {

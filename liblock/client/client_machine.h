@@ -169,6 +169,15 @@ class ClientMachine {
   // then needs no recovery, unless it was adopted. The call has no effect after the margin.
   void note_unreported(RequestId acquire) { common_.requests.note_unreported(acquire); }
 
+  // ---- Notes [safety rule 132] ----
+
+  // The daemon has passed a note with the last bytes. The driver calls this before it handles them,
+  // and keeps the descriptor if the result is true.
+  bool take_note(const base::NoteName& name);
+
+  // The driver writes the updates into the notes after each input.
+  HolderNotes& notes() { return common_.notes; }
+
   // ---- Lockspaces and administration: Done follows ----
 
   Asked drop_orphans(Instant now, std::string_view lockspace, base::NodeId node,

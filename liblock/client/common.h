@@ -9,6 +9,7 @@
 #include "base/time.h"
 #include "liblock/client/client_config.h"
 #include "liblock/client/event_queue.h"
+#include "liblock/client/holder_notes.h"
 #include "liblock/client/requests.h"
 
 namespace liblock {
@@ -24,6 +25,7 @@ struct Common {
   bool closing = false;
   Requests requests;
   EventQueue events;
+  HolderNotes notes;
 
   // Whether the machine should try to send at the end of the current input.
   bool to_send = false;

@@ -20,8 +20,12 @@ class FailedWork {
     std::uint32_t failure = 0;    // The lockspace's latest failure at the time of the grant.
   };
 
+  static std::uint32_t key_of(std::string_view name) {
+    return static_cast<std::uint32_t>(base::hash_bytes(0, base::bytes_of(name))) | 1;
+  }
+
   Place add(std::string_view name) {
-    const auto key = static_cast<std::uint32_t>(base::hash_bytes(0, base::bytes_of(name))) | 1;
+    const std::uint32_t key = key_of(name);
     Lockspace& lockspace = lockspaces_[key];
     ++lockspace.held;
     return {key, lockspace.failure};

@@ -48,8 +48,12 @@ std::vector<RequestId> Grants::ids() const {
 }
 
 void Grants::give_up_all() {
-  for (auto& [request, grant] : held_) grant.given_up = true;
-  for (auto& [request, grant] : cached_) grant.given_up = true;
+  for (auto* grants : {&held_, &cached_}) {
+    for (auto& [request, grant] : *grants) {
+      grant.given_up = true;
+      common_.notes.on_loss(grant.place.lockspace);
+    }
+  }
   given_up_ = size();
 }
 

@@ -24,6 +24,9 @@ constexpr LockFlags kForAll = base::lock_flag::no_queue | base::lock_flag::value
                               base::lock_flag::no_deadlock_wait |
                               base::lock_flag::no_deadlock_block;
 
+// An adopted lock that the program has not seen is retained again, but needs no fencing.
+constexpr LockFlags kUnusedAdoption = base::lock_flag::lost | base::lock_flag::aborted;
+
 }  // namespace
 
 const operations::AcquirePart* find_overlap(const AllRequest& request) {
@@ -51,6 +54,8 @@ base::Result<RequestId, CallError> Locks::acquire(LockRequest request) {
   if (request.recovers() && (request.slots != 0 || adopts_orphan))
     return base::error(CallError::invalid);
   if (full(1)) return base::error(CallError::limit);
+  if ((request.flags & base::lock_flag::persistent) != 0 || adopts_orphan)
+    common_.notes.on_persistent_request();
   const RequestId id = common_.requests.add(AcquireCommand{std::move(request)});
   common_.to_send = true;
   return id;
@@ -70,6 +75,7 @@ base::Result<RequestId, CallError> Locks::acquire(AllRequest request) {
     }
   }
   if (full(request.parts.size())) return base::error(CallError::limit);
+  if ((request.flags & base::lock_flag::persistent) != 0) common_.notes.on_persistent_request();
   AcquireAllCommand command{std::move(request)};
   command.outcomes.resize(command.parts.size());
   const RequestId id = common_.requests.add(std::move(command));
@@ -96,6 +102,10 @@ base::Result<RequestId, CallError> Locks::release(RequestId acquire, LockFlags f
     release.token = grant->token();
     release.under_right = grant->under_right;
     if (grant->given_up) release.flags = (flags & ~kAboutFailure) | base::lock_flag::lost;
+    if (!grant->given_up && base::reports_loss(flags)) {
+      release.flags |= base::lock_flag::abandoned;
+      common_.notes.on_loss(grant->place.lockspace);
+    }
     if (grant->given_up || (flags & base::lock_flag::aborted) != 0) grants_.fail(*grant);
     release.flags |= grants_.erase(acquire);
   } else {
@@ -153,8 +163,8 @@ void Locks::forget(RequestId acquire) {
     return;
   }
   if (const Grant* held = grants_.find(acquire)) {
-    const LockFlags flags = (held->conversion ? base::lock_flag::force : 0) |
-                            (held->adopted ? base::lock_flag::lost : 0);
+    const LockFlags flags =
+        (held->conversion ? base::lock_flag::force : 0) | (held->adopted ? kUnusedAdoption : 0);
     if (const auto id = release(acquire, flags, {}))
       common_.requests.find<ReleaseCommand>(*id)->reported = false;
     return;
@@ -192,8 +202,7 @@ void Locks::on_outcome(const protocol::Reply& reply, AcquireCommand& command) {
       return grants_.tell_early_blocks(id);
     }
     if (caller == Caller::released) return;  // What ends it is under way.
-    give_back(reply,
-              adopted && !MUTANT("client_frees_unseen_adoption") ? base::lock_flag::lost : 0);
+    give_back(reply, adopted && !MUTANT("client_frees_unseen_adoption") ? kUnusedAdoption : 0);
     common_.tell(Failed{id, Failure::lost, "", {}});
     return;
   }
@@ -288,8 +297,7 @@ void Locks::give_back(const protocol::Reply& granted, LockFlags flags) {
 // The program has not repaired anything under an adoption that it has not seen [safety rule 105].
 LockFlags Locks::flags_to_withdraw(RequestId waiting) {
   const auto* acquire = common_.requests.find<AcquireCommand>(waiting);
-  return base::lock_flag::force |
-         (acquire != nullptr && acquire->adopts ? base::lock_flag::lost : 0);
+  return base::lock_flag::force | (acquire != nullptr && acquire->adopts ? kUnusedAdoption : 0);
 }
 
 // Nobody wants it any more. It is released by force, whether it waits or is granted by then, and
@@ -357,6 +365,7 @@ void Locks::lose(const std::vector<RequestId>& acquires) {
                             (writes ? base::lock_flag::invalidate_value : 0) |
                             (MUTANT("client_release_hides_loss") ? 0 : base::lock_flag::lost);
     if (grant.conversion) conversions_.end(grant, Failure::lost);
+    common_.notes.on_loss(grant.place.lockspace);
     if (loses_all) grants_.fail(grant);
     LostLock& one = lost.emplace_back(LostLock{request, grant.token(), flags, grant.adopted});
     one.flags |= grants_.erase(request);

@@ -16,6 +16,7 @@ namespace liblock::protocol {
 
 constexpr std::size_t kFailuresPerPage = 64;
 constexpr std::size_t kRetainedLocksPerPage = 128;
+constexpr std::size_t kMachinesMax = 32;  // A cluster has no more members.
 
 // ---- Client to daemon ----
 
@@ -89,10 +90,38 @@ struct RetentionMark {
 
 // Where the machine of a failed holder is now.
 enum class Presence : std::uint8_t {
-  unknown = 0,  // It is not a node.
+  unknown = 0,  // It is not the machine of a member.
   present = 1,
   absent = 2,
   stopped = 3,  // Its daemon has left the ring in an orderly way.
+};
+
+// A member that the fencing service has to deal with [safety rule 136].
+struct FencingTarget {
+  NodeId node{};
+  bool is_present = false;  // It needs a reboot, and the quorum can spare it.
+
+  static void fields(auto& io, auto& v) {
+    io("node", v.node);
+    io("is_present", v.is_present);
+  }
+
+  friend bool operator==(const FencingTarget&, const FencingTarget&) = default;
+};
+
+// What the member set records about a member's machine [safety rule 129].
+struct MemberMachine {
+  NodeId node{};
+  std::uint64_t machine = 0;  // It is 0 if none is recorded.
+  bool replaced = false;      // The id has belonged to another machine before.
+
+  static void fields(auto& io, auto& v) {
+    io("node", v.node);
+    io("machine", v.machine);
+    io("replaced", v.replaced);
+  }
+
+  friend bool operator==(const MemberMachine&, const MemberMachine&) = default;
 };
 
 // The locks that one holder has left in one lockspace. A cold start has no holder and no locks.
@@ -111,7 +140,9 @@ struct FailureInfo {
   std::uint32_t uid = 0;
   std::uint32_t pid = 0;
   std::string label{};
-  std::string instance{};  // The instance of the holder's agent, if it has one.
+  std::string instance{};         // The instance of the holder's agent, if it has one.
+  std::vector<NodeId> awaited{};  // After a cold start, these may still have running holders.
+  std::vector<FencingTarget> targets{};
 
   static void fields(auto& io, auto& v) {
     io("id", v.id);
@@ -128,7 +159,10 @@ struct FailureInfo {
     io("uid", v.uid);
     io("pid", v.pid);
     io.text("label", v.label, kTextBytesMax);
-    if (io.grown()) io.text("instance", v.instance, base::kAgentNameBytesMax);
+    if (!io.grown()) return;
+    io.text("instance", v.instance, base::kAgentNameBytesMax);
+    io.list("awaited", v.awaited, kMachinesMax);
+    io.list("targets", v.targets, kMachinesMax);
   }
 
   friend bool operator==(const FailureInfo&, const FailureInfo&) = default;
@@ -142,6 +176,7 @@ struct Retention {
   std::vector<FailureInfo> failures{};  // They are sorted by id.
   SessionId next{};                     // It is `after` for the next page, or 0 on the last page.
   bool detailed = false;                // It repeats that of the query.
+  std::vector<MemberMachine> machines{};
 
   bool grown() const { return detailed; }
 
@@ -152,6 +187,7 @@ struct Retention {
     io.list("marks", v.marks, base::kRetainingLockspacesMax);
     io.list("failures", v.failures, kFailuresPerPage);
     io("next", v.next);
+    if (io.grown()) io.list("machines", v.machines, kMachinesMax);
   }
 
   friend bool operator==(const Retention&, const Retention&) = default;

@@ -37,9 +37,10 @@ std::string_view to_string(Kind kind) {
 }
 
 std::string summary_of(const FencerProblem& problem) {
-  const char* cause = problem.kind == Kind::disabled  ? "its entry is disabled"
-                      : problem.kind == Kind::failing ? "its fence agent fails"
-                                                      : "its device called the running node off";
+  const char* cause = problem.kind == Kind::disabled ? "its entry is disabled"
+                      : problem.kind == Kind::failing
+                          ? "its fence agent fails"
+                          : "its device gave a false answer about the running node";
   return "the fencing service on node " + base::to_string(problem.service) + " cannot fence node " +
          base::to_string(problem.target) + ", because " + cause;
 }

@@ -1,6 +1,9 @@
 #include "liblock/reports/retention.h"
 
 #include <algorithm>
+#include <array>
+#include <cinttypes>
+#include <cstdio>
 
 #include "base/callers.h"
 #include "liblock/reports/name.h"
@@ -37,7 +40,7 @@ std::string machine_of(const ShownFailure& failure) {
   if (!failure.agent.empty()) return "agent " + printable(failure.agent_machine());
   return "node " + base::to_string(failure.node) + " (" +
          (failure.node_name.empty() ? "" : printable(failure.node_name) + ", ") +
-         (failure.presence == protocol::Presence::unknown ? "removed"
+         (failure.presence == protocol::Presence::unknown ? "removed, replaced or remote"
                                                           : presence_word(failure.presence)) +
          ")";
 }
@@ -71,6 +74,31 @@ Cell name_or_null(const std::string& name) {
   return cell::json(or_null(!name.empty(), text(name)));
 }
 
+Cell awaited_of(const ShownFailure& failure) {
+  Json nodes = Json::array();
+  for (const base::NodeId node : failure.awaited) nodes.push_back(value(node));
+  return cell::json(nodes);
+}
+
+Cell targets_of(const ShownFailure& failure) {
+  Json targets = Json::array();
+  for (const protocol::FencingTarget& target : failure.targets)
+    targets.push_back({{"node", value(target.node)}, {"present", target.is_present}});
+  return cell::json(targets);
+}
+
+Json machines_json(const FailureList& list) {
+  Json machines = Json::array();
+  for (const protocol::MemberMachine& one : list.machines) {
+    std::array<char, 17> id{};
+    std::snprintf(id.data(), id.size(), "%016" PRIx64, one.machine);
+    machines.push_back({{"node", value(one.node)},
+                        {"machine", one.machine == 0 ? Json() : Json(id.data())},
+                        {"replaced", one.replaced}});
+  }
+  return machines;
+}
+
 const Column<ShownFailure> kFailureColumns[] = {
     {"FAILURE", "id", [](auto& v) { return cell::count(value(v.id)); }},
     {"LOCKSPACE", "lockspace", [](auto& v) { return cell::name(v.lockspace); }},
@@ -91,6 +119,8 @@ const Column<ShownFailure> kFailureColumns[] = {
     {nullptr, "uid", [](auto& v) { return cell::count(v.uid); }},
     {"PID", "pid", [](auto& v) { return cell::number(v.pid); }},
     {"COMMAND", "label", [](auto& v) { return cell::name(v.label); }},
+    {nullptr, "awaited_nodes", [](auto& v) { return awaited_of(v); }},
+    {nullptr, "fencing_targets", [](auto& v) { return targets_of(v); }},
     {nullptr, "remedy", [](auto& v) { return name_or_null(remedy_of(v)); }},
     {nullptr, "explanation", [](auto& v) { return cell::name(explanation_of(v)); }},
 };
@@ -105,6 +135,8 @@ const Column<CountedMark> kMarkColumns[] = {
     {"DEAD WRITERS", "dead_writers", [](auto& v) { return cell::flag(v.lockspace.dead_writers); }},
     {"REPAIR", "repair", [](auto& v) { return cell::flag(v.lockspace.repair); }},
     {"EXCEPTIONS", "exceptions", [](auto& v) { return cell::flag(v.lockspace.exceptions); }},
+    {"TRUST EXITS", "trust_exits", [](auto& v) { return cell::flag(v.lockspace.trust_exits); }},
+    {"MEMBERS ONLY", "members_only", [](auto& v) { return cell::flag(v.lockspace.members_only); }},
     {"IN EFFECT", "in_effect",
      [](auto& v) {
        return v.quorate ? cell::flag(v.in_effect) : Cell{"-", Json()};
@@ -143,7 +175,7 @@ std::string ShownFailure::agent_machine() const {
 std::string remedy_of(const ShownFailure& failure) {
   const std::string id = std::to_string(value(failure.id));
   // Without a repair program, one statement covers both the holders and the data of a cold start.
-  if (!failure.harmless && (failure.repair || !failure.is_cold_start()))
+  if (!failure.harmless && (failure.repair || !failure.is_cold_start() || !failure.awaited.empty()))
     return "lockctl failures confirm " + id;
   const bool needs_repair =
       failure.repair || failure.is_cold_start() || failure.stage == FailureStage::repair;
@@ -168,6 +200,12 @@ std::string advice_on(const ShownFailure& failure) {
   }
   const std::string wait =
       failure.stage == FailureStage::lease ? "Wait until the old leases have expired. " : "";
+  if (!failure.awaited.empty()) {
+    std::string nodes;
+    for (const base::NodeId node : failure.awaited) nodes += " " + base::to_string(node);
+    return "These nodes have not shown yet that their earlier holders have stopped:" + nodes +
+           ". Reboot or fence them, or make sure that the holders have stopped and " + run;
+  }
   if (failure.is_cold_start() && failure.repair && !failure.harmless)
     return "Make sure that all earlier holders have stopped, on all machines. Then " + run;
   if (failure.is_cold_start())
@@ -211,6 +249,7 @@ std::string json_of(const FailureList& list) {
                {"ticket", list.ticket},
                {"lockspaces", marks_json(list)},
                {"failures", failures_json(list.failures)},
+               {"machines", machines_json(list)},
                {"fencers", list.fencers ? fencers_json(*list.fencers) : Json()}});
 }
 

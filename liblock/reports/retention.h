@@ -32,6 +32,7 @@ struct FailureList {
   std::vector<protocol::RetentionMark> marks{};
   std::vector<ShownFailure> failures{};  // The oldest comes first.
   std::optional<Fencers> fencers{};      // Only a complete list has them, and only with a mark.
+  std::vector<protocol::MemberMachine> machines{};  // They are as old as the ticket.
 };
 
 struct FailureDetails {

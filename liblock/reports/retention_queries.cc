@@ -45,10 +45,19 @@ base::Result<FailureList, Failure> Query::failures(const std::string& lockspace,
   protocol::RetentionQuery question{0, lockspace, after};
   const auto take = [&](const protocol::Retention& page) -> int {
     // The ticket must not be newer than any of the failures that are listed with it.
-    if (question.after == after) list.ticket = page.ticket;
+    if (question.after == after) {
+      list.ticket = page.ticket;
+      list.machines = page.machines;
+    }
     list.quorate = page.quorate;
     list.marks = page.marks;
-    for (const protocol::FailureInfo& one : page.failures) list.failures.push_back({one});
+    for (const protocol::FailureInfo& one : page.failures) {
+      list.failures.push_back({one});
+      // A daemon of version 0.10.0 names no targets.
+      if (!page.detailed && one.cause == base::FailureCause::lost && !one.harmless &&
+          one.presence == protocol::Presence::absent)
+        list.failures.back().targets = {{one.node, false}};
+    }
     if (value(page.next) != 0 && page.next <= question.after) return LOCK_ERROR_PROTOCOL;
     question.after = page.next;
     return 0;

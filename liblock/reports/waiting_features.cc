@@ -70,6 +70,7 @@ constexpr Improvement kImprovements[] = {
     {base::feature::whole_failures, "fix", "The retained locks of a holder are repaired together."},
     {base::feature::cold_fencing, "fix", "A repair after a cold start waits for the old holders."},
     {base::feature::instance_fencing, "fix", "Fencing one instance of an agent covers no other."},
+    {base::feature::machines, "fix", "Fencing covers one machine, and daemons vouch for holders."},
 };
 
 struct UpdateState {

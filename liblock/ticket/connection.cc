@@ -1,5 +1,7 @@
 #include "liblock/ticket/connection.h"
 
+#include <liblock/recovery.h>
+
 #include <algorithm>
 #include <climits>
 #include <utility>
@@ -21,7 +23,7 @@ Connection::Connection(lock_client* handle) : handle_(handle) {
 
 Connection::~Connection() {
   registry().forget_handle(handle_);
-  lock_close(handle_);
+  has_stopped_ ? lock_close_stopped(handle_) : lock_close(handle_);
 }
 
 void Connection::wait(Lock& lock, std::condition_variable& changed, Clock::time_point until,

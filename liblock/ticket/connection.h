@@ -26,6 +26,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   bool is_usable() const { return wake_.fd() >= 0; }
   lock_client* handle() const { return handle_; }
+  void mark_stopped() { has_stopped_ = true; }
 
   // Whoever makes `done` true must notify `changed` and call wake_if_polling() with it.
   void wait(Lock& lock, std::condition_variable& changed, Clock::time_point until,
@@ -50,6 +51,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   EventFd wake_;
   std::list<std::condition_variable*> waiters_;
   bool polling_ = false;
+  bool has_stopped_ = false;
   std::size_t pump_users_ = 0;
   bool pump_runs_ = false;
   std::deque<std::function<void(Lock&, lock_client*)>> queries_;

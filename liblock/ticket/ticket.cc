@@ -167,6 +167,13 @@ uint64_t lock_ticket_lease_ms(lock_ticket connection) {
   });
 }
 
+void lock_ticket_stopped(lock_ticket connection) {
+  with<Connecting>(connection, [](const Connecting& connected) {
+    if (connected.connection()) connected.connection()->mark_stopped();
+    return 0;
+  });
+}
+
 void lock_ticket_close(lock_ticket client) {
   locked([&](Lock&) {
     registry().remove_all_of(client);

@@ -45,7 +45,9 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
       old_libraries_(config_, replica),
       slots_(replica, outbox_, rights_, waits_, old_libraries_, statistics_, times_),
       connections_(config_, slots_, instances, watchers, statistics_),
-      answers_(config_, self.node, replica, connections_, old_libraries_, statistics_),
+      notes_(config_, self.node, replica, slots_),
+      vouching_(config_, self, replica, members, outbox_, slots_, connections_, notes_),
+      answers_(config_, self.node, replica, connections_, old_libraries_, notes_, statistics_),
       news_(replica, access_, queries, connections_, answers_),
       requests_(self, replica, access_, outbox_, rights_, waits_, slots_, connections_, answers_,
                 news_, old_libraries_, statistics_, times_),
@@ -219,10 +221,13 @@ void Clients::on(Instant now, ConnectionId id, const protocol::ActFor& request) 
   check_gateway(now, id, connection.wire);
 }
 
-void Clients::on(Instant, ConnectionId id, const protocol::ProcessId& client) {
+void Clients::on(Instant now, ConnectionId id, const protocol::ProcessId& client) {
   Connection& connection = *connections_.find(id);
   const std::uint32_t at_socket = connection.wire.process().pid;  // It is 0 in another container.
-  connection.forwarded = at_socket != 0 && at_socket != client.pid;
+  const bool was_forwarded = connection.forwarded;
+  connection.forwarded = was_forwarded || (at_socket != 0 && at_socket != client.pid);
+  if (const SessionSlot* slot = connections_.slot_of(connection); slot && !was_forwarded)
+    vouching_.report_if_forwarded(now, *slot);
 }
 
 void Clients::check_gateway(Instant now, ConnectionId id, const ClientConnection& wire) {
@@ -431,6 +436,7 @@ void Clients::on(Instant now, const Outcome& outcome) {
 void Clients::on(Instant now, const Resumed& resumed) {
   SessionSlot* slot = sessions_.on(now, resumed);
   if (slot == nullptr) return;
+  vouching_.report_if_forwarded(now, *slot);
   leases_.on_resumed(now, *slot);
   requests_.submit_again(now, *slot);
   waits_.begin_again(*slot);
@@ -466,6 +472,7 @@ bool Clients::is_for_house(SessionId id) const {
 void Clients::review(Instant now) {
   if (MemberSetPtr set = replica_.member_set(); set != rules_of_) {
     rules_of_ = std::move(set);
+    notes_.follow_marks();
     const bool known = rules_of_ != nullptr;
     if (access_.use(known ? rules_of_->settings.rules : std::vector<base::AccessRule>())) {
       new_rules_ = true;
@@ -507,6 +514,7 @@ void Clients::advance(Instant now) {
     told_serving_ = serving;
     answers_.tell_states(now);
   }
+  vouching_.advance(now, serving && replica_.tokens_reserved());
   if (!serving || !replica_.tokens_reserved()) return;
   for (const SessionId id : barriers_.take_ignored()) {
     SessionSlot* slot = slots_.find(id);
@@ -526,7 +534,7 @@ std::optional<base::Duration> Clients::next_timeout() const {
   for (const auto& due :
        {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout(),
         outbox_.next_timeout(), old_libraries_.next_timeout(), corosync_clients_.next_timeout(),
-        http_calls_.next_timeout(), early_renewals_.next_timeout()}) {
+        http_calls_.next_timeout(), early_renewals_.next_timeout(), vouching_.next_timeout()}) {
     if (due) next = next ? std::min(*next, *due) : due;
   }
   return next;

@@ -25,6 +25,8 @@
 #include "lockd/clients/queries/queries.h"
 #include "lockd/clients/queries/watcher_clients.h"
 #include "lockd/clients/queries/watchers.h"
+#include "lockd/clients/recovery/notes.h"
+#include "lockd/clients/recovery/vouching.h"
 #include "lockd/clients/sessions/answers.h"
 #include "lockd/clients/sessions/early_renewals.h"
 #include "lockd/clients/sessions/old_libraries.h"
@@ -99,6 +101,7 @@ class Clients {
   std::size_t sessions() const { return slots_.size(); }
   const SessionsStatistics& statistics() const { return statistics_; }
 
+  const Notes& notes() const { return notes_; }
   const RightsStatistics& rights() const { return rights_.statistics(); }
 
   // The number of waits with a running time-out.
@@ -156,6 +159,8 @@ class Clients {
   OldLibraries old_libraries_;
   Slots slots_;
   Connections connections_;
+  Notes notes_;
+  Vouching vouching_;
   Answers answers_;
   News news_;
   Requests requests_;

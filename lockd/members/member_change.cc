@@ -42,15 +42,6 @@ ChangePlan needs_update(const std::string& what) {
   return refused("the cluster format does not support " + what + " yet; " + base::kFinishUpdate);
 }
 
-// The next version, as yet without a change.
-MemberSet successor_of(const MemberSet& set) {
-  MemberSet next = set;
-  ++next.version;
-  next.after = set.id;
-  next.id = 0;
-  return next;
-}
-
 // With whom a change could not be undone, or anything else be decided: nobody [safety rule 35].
 ChangePlan if_possible(const MemberSet& before, MemberSet next, std::span<const Disk> here,
                        const std::string& what) {
@@ -145,6 +136,8 @@ ChangePlan add_node(const MemberWish& wish, const MemberSet& set, std::span<cons
   member.name = wish.name;
   member.addresses = addresses_of(wish);
   member.placed = member.addresses.size() > 1;
+  member.replaced = set.format >= feature::machines.format &&
+                    std::ranges::count(set.settings.former_members, wish.node) > 0;
   MemberSet next = successor_of(set);
   const auto place = std::find_if(next.members.begin(), next.members.end(),
                                   [&](const Member& other) { return other.id > wish.node; });
@@ -318,11 +311,10 @@ ChangePlan set_retention(const MemberWish& wish, const MemberSet& set, std::span
     return needs_update("retained locks");
   }
   const bool retains = wish.kind == MemberWish::Kind::retain;
-  if (retains && wish.lockspace.exceptions) {
-    if (set.format < feature::whole_failures.format)
-      return needs_update("locks that are retained after an exception");
-    if (!wish.lockspace.dead_writers) return refused("--exceptions needs --dead-writers");
-  }
+  if (retains && wish.lockspace.grown() && set.format < feature::whole_failures.format)
+    return needs_update("--exceptions, --trust-exits and --members-only");
+  if (retains && wish.lockspace.exceptions && !wish.lockspace.dead_writers)
+    return refused("--exceptions needs --dead-writers");
   MemberSet next = successor_of(set);
   auto& marks = next.settings.retaining;
   std::erase_if(marks, [&](const auto& mark) { return mark.name == wish.lockspace.name; });
@@ -409,6 +401,8 @@ ChangePlan restore_settings(const MemberWish& wish, const MemberSet& set,
       part.lockspace.dead_writers |= current.dead_writers;
       part.lockspace.repair |= current.repair;
       part.lockspace.exceptions |= current.exceptions;
+      part.lockspace.trust_exits |= current.trust_exits;
+      part.lockspace.members_only |= current.members_only;
     }
     take(set_retention(part, next, here));
   }
@@ -420,6 +414,14 @@ ChangePlan restore_settings(const MemberWish& wish, const MemberSet& set,
 }
 
 }  // namespace
+
+MemberSet successor_of(const MemberSet& set) {
+  MemberSet next = set;
+  ++next.version;
+  next.after = set.id;
+  next.id = 0;
+  return next;
+}
 
 ChangePlan plan_change(const MemberWish& wish, const Membership& membership,
                        std::span<const Disk> here, bool done) {

@@ -64,6 +64,9 @@ struct ChangePlan {
   std::optional<MemberSet> set;
 };
 
+// Returns the next version, as yet without a change and without an id.
+MemberSet successor_of(const MemberSet& set);
+
 // `here` lists the disks of the ring's members. The caller must be in an active epoch, and `done`
 // says whether its set is settled [safety rule 36].
 ChangePlan plan_change(const MemberWish& wish, const Membership& membership,

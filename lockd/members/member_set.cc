@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/fields.h"
+#include "base/hash.h"
 #include "base/mutant.h"
 #include "base/token_clock.h"
 #include "evs/config.h"
@@ -22,7 +23,7 @@ void write_text(base::ByteWriter& out, const std::string& text) {
 }
 
 // Behind its length, so that what a later version adds at the end can be kept.
-void write_member(base::ByteWriter& out, const Member& member) {
+void write_member(base::ByteWriter& out, const Member& member, Format format) {
   base::Buffer bytes;
   base::ByteWriter fields(bytes);
   fields.node(member.id);
@@ -34,11 +35,16 @@ void write_member(base::ByteWriter& out, const Member& member) {
   write_text(fields, member.name);
   fields.u8(static_cast<std::uint8_t>(member.addresses.size()));
   for (const std::string& address : member.addresses) write_text(fields, address);
+  if (format >= feature::machines.format &&
+      (member.machine != 0 || member.replaced || !member.more.empty())) {
+    fields.u64(member.machine);
+    fields.u8(member.replaced ? 1 : 0);
+  }
   fields.bytes(member.more);
   out.bytes16(bytes);
 }
 
-Member read_member(base::ByteReader& in) {
+Member read_member(base::ByteReader& in, Format format) {
   base::ByteReader fields(in.bytes16());
   Member member;
   member.id = fields.node();
@@ -52,6 +58,10 @@ Member read_member(base::ByteReader& in) {
   member.name = fields.text16(kMemberNameBytesMax);
   member.addresses.resize(fields.count8(kMemberAddressesMax));
   for (std::string& address : member.addresses) address = fields.text16(kMemberAddressBytesMax);
+  if (format >= feature::machines.format && fields.left() > 0) {
+    member.machine = fields.u64();
+    member.replaced = fields.count8(1) == 1;
+  }
   const base::Bytes more = fields.rest();
   member.more.assign(more.begin(), more.end());
   if (fields.failed()) in.fail();
@@ -116,6 +126,12 @@ ClusterSettings read_settings(base::ByteReader& in, Format format) {
 
 }  // namespace
 
+MachineId identify_machine(base::NodeId node, const StoreId& store, std::uint64_t machine_id) {
+  if (MUTANT("machine_is_node_id")) return base::value(node);
+  const std::uint64_t seed = (MUTANT("machine_is_disk") ? 0 : machine_id) + base::value(node);
+  return base::hash_bytes(seed, std::as_bytes(std::span(store))) | 1;
+}
+
 const Member* MemberSet::find(base::NodeId node) const {
   const auto at = std::find_if(members.begin(), members.end(),
                                [node](const Member& member) { return member.id == node; });
@@ -169,7 +185,7 @@ void write_member_set(base::ByteWriter& out, const MemberSet& set) {
   out.ring(set.founded);
   write_text(out, set.change);
   out.u8(static_cast<std::uint8_t>(set.members.size()));
-  for (const Member& member : set.members) write_member(out, member);
+  for (const Member& member : set.members) write_member(out, member, set.format);
   if (set.format >= kFormatOfShares) write_settings(out, set.settings, set.format);
 }
 
@@ -183,7 +199,7 @@ MemberSet read_member_set(base::ByteReader& in) {
   set.founded = in.ring();
   set.change = in.text16(kChangeBytesMax);
   set.members.resize(in.count8(evs::kMembersMax));
-  for (Member& member : set.members) member = read_member(in);
+  for (Member& member : set.members) member = read_member(in, set.format);
   if (set.format >= kFormatOfShares) set.settings = read_settings(in, set.format);
   const bool sorted = std::adjacent_find(set.members.begin(), set.members.end(),
                                          [](const Member& a, const Member& b) {

@@ -33,6 +33,12 @@ constexpr std::size_t kMemberAddressesMax = 2;
 // The limit on a whole set, which ensures that a voting record can hold all the sets that it needs.
 constexpr std::size_t kMemberSetBytesMax = 8192;
 
+// Identifies a machine, or none if it is 0 [safety rule 129].
+using MachineId = std::uint64_t;
+
+// `machine_id` is a hash of /etc/machine-id, or 0 if that file is empty.
+MachineId identify_machine(base::NodeId node, const StoreId& store, std::uint64_t machine_id);
+
 struct Member {
   base::NodeId id{};
   StoreId store{};  // The disk with which it votes, or all zero.
@@ -43,6 +49,10 @@ struct Member {
   bool placed = false;   // An administrator set the addresses, so they override the files.
   std::vector<std::string> addresses;  // As others reach it, one for each link.
   base::Buffer more;                   // Fields of later versions, preserved verbatim.
+
+  // From feature::machines on, the machine is recorded while the cluster has retaining lockspaces.
+  MachineId machine = 0;
+  bool replaced = false;  // The id has belonged to another machine before.
 
   friend bool operator==(const Member&, const Member&) = default;
 };

@@ -120,8 +120,11 @@ class Electing {
     if (set.format < feature::shared_format_hold.format) set.settings.holds_format = false;
     if (set.format < feature::clock_tokens.format) set.settings.token_floor = 0;
     if (set.format < feature::retention.format) set.settings.retaining.clear();
-    for (base::RetainingLockspace& mark : set.settings.retaining)
-      mark.exceptions = mark.exceptions && set.format >= feature::whole_failures.format;
+    for (base::RetainingLockspace& mark : set.settings.retaining) {
+      if (set.format < feature::whole_failures.format) mark.exceptions = mark.trust_exits = false;
+      // The lost nodes are no members, and their programs may still run [safety rule 135].
+      if (!MUTANT("recover_keeps_members_only")) mark.members_only = false;
+    }
     for (Member& member : set.members) {
       const Member* before = newest->find(member.id);
       if (before == nullptr) continue;

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -104,6 +105,9 @@ struct ReplicaConfig {
   // All daemons on one boot of a machine have the same value [safety rule 85].
   std::uint64_t boot_id = 0;
 
+  // It is a hash of /etc/machine-id, or 0 if that file is missing or empty [safety rule 129].
+  std::uint64_t machine_id = 0;
+
   // Fencing tokens reserved by an activation; more are reserved when half of them are used. From
   // the second format on there are at most kTokenRangeOfSets, so that tokens stay below those which
   // `lockd init` begins with later [safety rule 39].
@@ -158,5 +162,9 @@ struct ReplicaConfig {
   // inequality]. Rho is the larger of `drift_ppm` and this node's own setting.
   Duration wait_for(Duration lease_promised, std::uint32_t drift_ppm = 0) const;
 };
+
+inline MachineId machine_of(const ReplicaConfig& config, const std::optional<Record>& record) {
+  return identify_machine(config.self, record ? record->store : StoreId{}, config.machine_id);
+}
 
 }  // namespace lockd

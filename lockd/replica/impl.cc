@@ -12,6 +12,7 @@ namespace lockd {
 Replica::Impl::Impl(const ReplicaConfig& config, Processor self, std::optional<Record> record)
     : config_(config),
       self_(self),
+      machine_(machine_of(config, record)),
       keeper_(std::move(record)),
       transfer_(context_,
                 [this](const evs::Delivery& delivery, const State& state, const Effects& effects) {
@@ -138,8 +139,10 @@ void Replica::Impl::confirm_epoch() {
   epoch_.active->confirmed = true;
   members_.on_epoch_confirmed();
   activation_.confirm(ceiling_.value());
-  if (activation_.format() >= feature::node_returns.format)
-    ring_.send_command(NodePresent{config_.boot_id});
+  if (activation_.format() >= feature::node_returns.format) {
+    const bool names_machine = activation_.format() >= feature::machines.format;
+    ring_.send_command(NodePresent{config_.boot_id, names_machine ? machine_ : 0});
+  }
   announcements_.on_epoch_confirmed();
   if (epoch_.follows()) {
     ++table_version_;

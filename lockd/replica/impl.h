@@ -88,6 +88,7 @@ class Replica::Impl {
 
   const ReplicaConfig config_;
   const Processor self_;
+  const MachineId machine_;
   ReplicaStatistics statistics_;
   RecordKeeper keeper_;
   RingChannel ring_{config_};

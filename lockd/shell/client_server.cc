@@ -101,6 +101,7 @@ struct ClientServer::Connection {
   std::size_t read_bytes = kReadBytesPerTurn;
   int page = -1;  // Of a shared page that the client is yet to get.
   std::weak_ptr<void> shared;
+  std::vector<liblock::Descriptor> descriptors;  // They follow the page. Each is for one lockspace.
   std::size_t shared_bytes = 0;
   bool open = true;
   bool broken_pipe = false;
@@ -327,17 +328,27 @@ std::size_t ClientServer::write(ConnectionId id, base::Bytes bytes) {
   if (found == connections_.end()) return 0;
   Connection& connection = *found->second;
   constexpr int kFlags = MSG_NOSIGNAL | MSG_DONTWAIT;
-  ssize_t size = base::send_with_descriptor(connection.fd, bytes, connection.page, kFlags);
-  if (size < 0 && connection.page >= 0 && errno != EAGAIN && errno != EINTR) {
+  const bool has_page = connection.page >= 0;
+  const std::size_t waiting = connection.descriptors.size() + (has_page ? 1 : 0);
+  const int passed = has_page || waiting == 0 ? connection.page : connection.descriptors[0].get();
+  const auto forget_passed = [&] {
+    if (has_page) return connection.close_page();
+    if (passed >= 0) connection.descriptors.erase(connection.descriptors.begin());
+  };
+  // A write carries one descriptor, so the others need some of these bytes too.
+  const base::Bytes part = waiting > 1 && !bytes.empty() ? bytes.first(1) : bytes;
+  ssize_t size = base::send_with_descriptor(connection.fd, part, passed, kFlags);
+  if (size < 0 && passed >= 0 && errno != EAGAIN && errno != EINTR) {
     // The kernel limits the descriptors that we have sent and no client has read (ETOOMANYREFS), so
-    // one client can use them up. Every client also works without shared memory.
+    // one client can use them up. Every client also works without them.
     const bool peer_is_gone = errno == EPIPE || errno == ECONNRESET;
-    served_without_memory_ += peer_is_gone ? 0 : 1;
-    connection.close_page();
-    size = send(connection.fd, bytes.data(), bytes.size(), kFlags);
+    served_without_memory_ += peer_is_gone || !has_page ? 0 : 1;
+    forget_passed();
+    size = send(connection.fd, part.data(), part.size(), kFlags);
+  } else if (size > 0) {
+    forget_passed();
   }
   if (size < 0 && errno == EPIPE) connection.broken_pipe = true;
-  if (size > 0) connection.close_page();
   // A peer that is gone is noticed by the read, a peer that closed only its receiving side by the
   // bound of what waits for it; polling for room would spin.
   if (size < 0 && errno != EAGAIN && errno != EINTR) return 0;
@@ -362,6 +373,11 @@ std::shared_ptr<void> ClientServer::share_memory(ConnectionId id, std::size_t by
   connection.shared = memory;
   connection.shared_bytes = bytes;
   return memory;
+}
+
+void ClientServer::pass_descriptor(ConnectionId id, liblock::Descriptor descriptor) {
+  const auto found = connections_.find(id);
+  if (found != connections_.end()) found->second->descriptors.push_back(std::move(descriptor));
 }
 
 void ClientServer::shed_memory() {

@@ -12,6 +12,7 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "liblock/api/descriptor.h"
 #include "lockd/clients/connections/client_connection.h"
 
 namespace lockd {
@@ -67,6 +68,9 @@ class ClientServer {
   // Memory that the client is given too, with the next bytes that are written to it. Null if there
   // is none. If the kernel refuses to pass it on, the client gets the bytes alone.
   std::shared_ptr<void> share_memory(ConnectionId connection, std::size_t bytes);
+
+  // The client gets this descriptor with the next bytes, unless the kernel refuses to pass it on.
+  void pass_descriptor(ConnectionId connection, liblock::Descriptor descriptor);
 
   // Shared memory no longer counts as resident here, until it is used again. Its content stays.
   void shed_memory();

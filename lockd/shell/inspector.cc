@@ -124,9 +124,15 @@ void compare_with_files(const Config& running, const evs::net::Keyring& keys, co
 }
 
 bool is_inspected(const liblock::protocol::Counter& counter) {
-  constexpr std::array<std::string_view, 7> kPrefixes = {
-      "agent_certificate_expires", "broken_link_of_",     "datagram_bytes_", "disk_",
-      "lease_needed_ms",           "other_cluster_heard", "reload_failed"};
+  constexpr std::array<std::string_view, 9> kPrefixes = {"agent_certificate_expires",
+                                                         "broken_link_of_",
+                                                         "datagram_bytes_",
+                                                         "disk_",
+                                                         "lease_needed_ms",
+                                                         "other_cluster_heard",
+                                                         "reload_failed",
+                                                         "machine_id_missing",
+                                                         "notes_"};
   return std::ranges::any_of(
       kPrefixes, [&](std::string_view prefix) { return counter.name.starts_with(prefix); });
 }

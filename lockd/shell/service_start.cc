@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/os/clocks.h"
 #include "base/os/shared_memory.h"
 #include "base/os/wall_clock.h"
@@ -20,6 +21,7 @@
 #include "lockd/shell/admin/format_hold.h"
 #include "lockd/shell/admin/recovery.h"
 #include "lockd/shell/cpu_quota.h"
+#include "lockd/shell/disk/note_folder.h"
 #include "lockd/shell/ring/ring_counters.h"
 #include "lockd/shell/ring/ring_member.h"
 #include "lockd/shell/service.h"
@@ -55,6 +57,13 @@ std::uint64_t read_boot_id() {
   std::ifstream("/proc/sys/kernel/random/boot_id") >> text;
   std::erase(text, '-');
   return std::strtoull(text.substr(0, 16).c_str(), nullptr, 16);
+}
+
+// Early in a first boot, systemd writes a word instead of the 32 digits.
+std::uint64_t read_machine_id() {
+  std::string text;
+  std::ifstream("/etc/machine-id") >> text;
+  return text.size() == 32 ? base::hash_bytes(0, base::bytes_of(text)) | 1 : 0;
 }
 
 // A user who has all descriptors would shut out the others.
@@ -167,6 +176,12 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
     settings.replica.inherited_drift_ppm = inherited->drift_max_ppm;
   }
   settings.replica.boot_id = read_boot_id();
+  settings.replica.machine_id = read_machine_id();
+  settings.sessions.notes = std::make_shared<NoteFolder>(
+      config, Host{machine_of(settings.replica, record_.record()), settings.replica.boot_id}, log_,
+      [this](ConnectionId id, liblock::Descriptor note) {
+        clients_->pass_descriptor(id, std::move(note));
+      });
   settings.replica.program = RINGLOCK_VERSION;
   settings.replica.founding_unconfirmed = record_.is_founding_unconfirmed();
   settings.replica.new_uuid = record_.has_new_uuid();
@@ -193,7 +208,14 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
     const std::vector<std::string> addresses = addresses_->book().of(node);
     return addresses.empty() ? "" : addresses.front();
   };
-  settings.queries.more_counters = [this](auto& counters) {
+  const bool has_machine_id = settings.replica.machine_id != 0;
+  const bool has_tmpfs = settings.sessions.notes->is_in_memory();
+  settings.queries.more_counters = [this, has_machine_id, has_tmpfs](auto& counters) {
+    if (members_ != nullptr && !members_->settings.retaining.empty()) {
+      counters.push_back({"notes_ignored", daemon_->clients().notes().count_ignored()});
+      if (!has_machine_id) counters.push_back({"machine_id_missing", 1});
+      if (!has_tmpfs) counters.push_back({"notes_on_disk", 1});
+    }
     if (reload_failed_) counters.push_back({"reload_failed", 1});
     if (probe_->is_failing()) counters.push_back({"disk_probe_failing", 1});
     counters.push_back({"disk_probes_failed", probe_->failures()});

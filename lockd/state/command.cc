@@ -56,6 +56,8 @@ template <> constexpr std::uint8_t kKind<Recover> = 42;
 template <> constexpr std::uint8_t kKind<ConfirmFencing> = 43;
 template <> constexpr std::uint8_t kKind<NodeStopping> = 44;
 template <> constexpr std::uint8_t kKind<NodeStopped> = 48;
+template <> constexpr std::uint8_t kKind<Locate> = 49;
+template <> constexpr std::uint8_t kKind<HolderGone> = 50;
 
 // A command that has grown has a second kind for its new form.
 template <typename Body> constexpr std::uint8_t kGrownKind = 0;
@@ -65,6 +67,7 @@ template <> constexpr std::uint8_t kGrownKind<Acquire> = 31;
 template <> constexpr std::uint8_t kGrownKind<Close> = 45;
 template <> constexpr std::uint8_t kGrownKind<AcquireAll> = 46;
 template <> constexpr std::uint8_t kGrownKind<Convert> = 47;
+template <> constexpr std::uint8_t kGrownKind<NodePresent> = 51;
 // clang-format on
 
 template <typename Body>
@@ -226,6 +229,8 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
                            "lockspace permissions");
   if (const auto* revoke = std::get_if<Revoke>(&body))
     return refused_without(feature::revocation, revoke->request, "revocation");
+  if (std::holds_alternative<Locate>(body) || std::holds_alternative<HolderGone>(body))
+    return OlderForm{feature::machines.format, Purge{}};
   if (auto form = form_without_whole_failures(body)) return form;
   if (auto form = form_without_retention(body)) return form;
   if (auto form = form_without_ranges(body)) return form;

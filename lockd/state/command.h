@@ -314,8 +314,14 @@ struct HoldTick {
 // its machine.
 struct NodePresent {
   std::uint64_t boot = 0;
+  MachineId machine = 0;  // It is set from feature::machines on.
 
-  static void fields(auto& io, auto& v) { io("boot", v.boot); }
+  bool grown() const { return machine != 0; }
+
+  static void fields(auto& io, auto& v) {
+    io("boot", v.boot);
+    if (io.grown()) io("machine", v.machine);
+  }
 
   friend bool operator==(const NodePresent&, const NodePresent&) = default;
 };
@@ -354,6 +360,34 @@ struct RaiseLease {
   friend bool operator==(const RaiseLease&, const RaiseLease&) = default;
 };
 
+// Says whether the client of one of the sender's sessions runs on its machine [safety rule 129].
+// Without this command, a program that opens a session without an agent counts as local.
+struct Locate {
+  SessionId session{};
+  Generation generation{};
+  bool is_local = false;
+
+  static void fields(auto& io, auto& v) {
+    io("session", v.session);
+    io("generation", v.generation);
+    io("is_local", v.is_local);
+  }
+
+  friend bool operator==(const Locate&, const Locate&) = default;
+};
+
+// The holders of these failures ran on the sender's machine, and have stopped [safety rule 133].
+// For a cold start, the sender speaks of all earlier holders on its machine [safety rule 134].
+struct HolderGone {
+  static constexpr std::size_t kFailuresMax = 64;
+
+  std::vector<SessionId> failures;
+
+  static void fields(auto& io, auto& v) { io.list("failures", v.failures, kFailuresMax); }
+
+  friend bool operator==(const HolderGone&, const HolderGone&) = default;
+};
+
 struct Command {
   using Body =
       std::variant<Open, Resume, Detached, Close, Acquire, Release, Cancel, Expire, Purge, ColdEnd,
@@ -362,7 +396,7 @@ struct Command {
                    BarrierCancel, BarrierDelete, BarrierAcknowledge, BarrierTimeOut, ChangeMembers,
                    EndDeadlock, Publish, KeepLock, HoldTick, NodePresent, SetPermissions,
                    RaiseLease, Revoke, OpenHttp, RenewHttp, CloseHttp, OperateHttp, Recover,
-                   ConfirmFencing, NodeStopping, NodeStopped>;
+                   ConfirmFencing, NodeStopping, NodeStopped, Locate, HolderGone>;
 
   // The regular configuration in which it was multicast, as its RingMessage says. Numbered in
   // another, it is dropped by all.

@@ -254,6 +254,7 @@ struct FailureChanged {
     holder_stopped,
     tokens_checked,
     ended,
+    vouched,  // Daemons have shown that the holders have stopped.
   };
   Processor at;
   SessionId failure{};

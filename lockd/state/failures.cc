@@ -16,9 +16,8 @@ base::Buffer bytes_of_record(SessionId id, const Record& record) {
   base::FieldWriter out(bytes, base::Counts::one_byte);
   out("id", id);
   out("record", record);
-  // Only a true value is written, so the record is that of the older format otherwise.
-  if constexpr (requires { record.gathers; }) {
-    if (record.gathers) out("gathers", true);
+  if constexpr (requires { record.has_details(); }) {
+    if (record.has_details()) Record::details(out, record);
   }
   return bytes;
 }
@@ -43,9 +42,10 @@ std::map<SessionId, Record> read_records(base::ByteReader& in) {
     Record record;
     fields("id", id);
     fields("record", record);
-    if constexpr (requires { record.gathers; }) {
-      record.gathers = fields.bytes().left() > 0;
-      if (record.gathers && (fields.bytes().u8() != 1 || !record.open)) in.fail();
+    if constexpr (requires { record.has_details(); }) {
+      const bool has_details = fields.bytes().left() > 0;
+      if (has_details) Record::details(fields, record);
+      if (has_details != record.has_details() || (record.gathers && !record.open)) in.fail();
     }
     if (!fields.finish() || (!records.empty() && id <= records.rbegin()->first)) in.fail();
     if (!in.failed()) records.emplace(id, record);
@@ -88,10 +88,16 @@ std::vector<SessionId> Failures::open_of(SessionId holder) const {
   return found;
 }
 
-void Failures::stop_gathering() {
-  for (const auto& [key, id] : std::map(open_)) {
+void Failures::drop_details() {
+  std::vector<SessionId> detailed;
+  for (const auto& [id, failure] : failures_) {
+    if (failure.has_details()) detailed.push_back(id);
+  }
+  for (const SessionId id : detailed) {
     Failure failure = failures_.at(id);
-    if (std::exchange(failure.gathers, false)) put(id, failure);
+    failure.gathers = failure.abandoned = false;
+    failure.awaited.clear();
+    put(id, failure);
   }
 }
 

@@ -15,6 +15,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/retention.h"
+#include "liblock/protocol/retention_messages.h"
 
 namespace lockd {
 
@@ -24,8 +25,21 @@ struct Failure {
   base::FailureCause cause{};
   std::uint32_t since = 0;  // Seconds since 1970.
   bool harmless = false;
-  bool open = true;      // Further locks of the holder join this failure.
-  bool gathers = false;  // It stays open, because more locks will follow [safety rule 126].
+  bool open = true;        // Further locks of the holder join this failure.
+  bool gathers = false;    // It stays open, because more locks will follow [safety rule 126].
+  bool abandoned = false;  // Its holder has given up valid locks, and has lost none.
+
+  // After a cold start, these machines may still have running holders [safety rule 134].
+  std::vector<base::NodeId> awaited{};
+
+  // Older formats cannot store the last three fields.
+  bool has_details() const { return gathers || abandoned || !awaited.empty(); }
+
+  static void details(auto& io, auto& v) {
+    io("gathers", v.gathers);
+    io("abandoned", v.abandoned);
+    io.list("awaited", v.awaited, liblock::protocol::kMachinesMax);
+  }
 
   static void fields(auto& io, auto& v) {
     io("holder", v.holder);
@@ -41,6 +55,8 @@ struct Failure {
 struct Loss {
   base::FailureCause cause{};
   bool expired = false;  // Its deadline and margin have passed.
+  bool abandoned =
+      false;  // The lock was still valid. Only a release has this, so it is not stored.
 
   static void fields(auto& io, auto& v) {
     io.word("cause", v.cause, base::FailureCause::lost, base::FailureCause::died);
@@ -76,8 +92,8 @@ class Failures {
   // The holder has at most one in each lockspace.
   std::vector<base::SessionId> open_of(base::SessionId holder) const;
 
-  // Older formats cannot store that a failure expects more locks.
-  void stop_gathering();
+  // The format has fallen.
+  void drop_details();
 
   // It returns an empty record for most sessions.
   Suspect suspect(base::SessionId id) const;

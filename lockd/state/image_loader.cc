@@ -58,6 +58,10 @@ void State::Loader::read_head() {
   }
   if (state_.has(feature::http_sessions)) state_.http_ = HttpSessions::deserialize(head);
   if (state_.has(feature::retention)) state_.failures_ = Failures::deserialize(head);
+  if (state_.has(feature::machines)) {
+    state_.machines_ = Machines::deserialize(head);
+    state_.sessions_.deserialize_hosts(head);
+  }
   if (state_.has(feature::shares) != shares) head.fail();
   failed_ = !barriers || !head.finish();
   if (barriers) state_.barriers_ = std::move(*barriers);

@@ -73,6 +73,10 @@ void State::write_head(base::Buffer& out) const {
   }
   if (has(feature::http_sessions)) http_.serialize(writer);
   if (has(feature::retention)) failures_.serialize(writer);
+  if (has(feature::machines)) {
+    machines_.serialize(writer);
+    sessions_.serialize_hosts(writer);
+  }
   set_length(out, begin);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "lockd/state/members_only.h"
 #include "lockd/state/rules.h"
 #include "lockd/state/state.h"
 
@@ -135,6 +136,9 @@ void State::on(const Step& step, const Acquire& acquire) {
   }
   if (acquire.grown() && acquire.slots == 0 && (acquire.flags & adopt_orphan) != 0)
     return answer(step, acquire.request, Status::invalid);
+  if ((acquire.adopts || (acquire.flags & adopt_orphan) != 0) &&
+      !admits_holder(*this, session, name.lockspace))
+    return answer(step, acquire.request, Status::not_permitted);
   if (acquire.adopts) return Rules(*this).recovery().adopt_retained(step, acquire);
   if (acquire.flags & adopt_orphan) {
     const auto orphan = find_orphan(step.origin.node, session.uid, name, acquire.mode);
@@ -161,6 +165,8 @@ void State::on(const Step& step, const Acquire& acquire) {
 
 std::optional<Status> State::hold_back(const Session& session, const dlm::ResourceName& name,
                                        dlm::LockFlags flags, bool recovers) {
+  if (!admits_holder(*this, session, name.lockspace)) return Status::not_permitted;
+  if (recovers && Rules(*this).recovery().awaits_machines(name.lockspace)) return Status::busy;
   if (cold_ && !locks_.find(name)) {
     if (flags & no_queue) return Status::busy;
     if (!reserve(locks_, name)) return Status::too_many_locks;
@@ -252,7 +258,10 @@ void State::on(const Step& step, const Release& release) {
                        release.value};
   if ((release.flags & base::lock_flag::keep) != 0 && has(feature::rights)) {
     request.flags &= ~(base::lock_flag::keep | base::lock_flag::busy);
-    if (!is_in_retaining_lockspace(request.lock) || MUTANT("retention_lock_cached"))
+    const auto held = membership_->wanted != nullptr ? locks_.find(request.lock) : std::nullopt;
+    const bool will_be_restricted = held && is_for_members_only(*this, held->on.lockspace);
+    if ((!is_in_retaining_lockspace(request.lock) && !will_be_restricted) ||
+        MUTANT("retention_lock_cached"))
       request.keeper = ensure_house(step.origin);
     request.busy = (release.flags & base::lock_flag::busy) != 0;
   }

@@ -17,16 +17,17 @@ using base::FailureStage;
 // The requests that close a lockspace may fill this fraction of the table.
 constexpr std::size_t kTablePartOfGates = 4;
 
-bool ran_on(const Session& session, const ConfirmFencing& machine, bool by_instance) {
-  if (MUTANT("retention_agent_counts_as_node") && session.at.node == machine.node) return true;
-  if (machine.agent.empty()) return session.agent().empty() && session.at.node == machine.node;
-  if (!by_instance || MUTANT("fencing_covers_all_instances"))
-    return session.agent() == machine.agent && base::is_agent_name(machine.agent);
-  return base::parse_session_text(session.uid, session.program).owner == machine.agent &&
-         base::names_agent_machine(machine.agent);
-}
-
 }  // namespace
+
+bool RecoveryRules::covers(const ConfirmFencing& confirm, const Session& session) const {
+  if (MUTANT("retention_agent_counts_as_node") && session.at.node == confirm.node) return true;
+  if (confirm.agent.empty())
+    return session.at.node == confirm.node && state_.is_on_recorded_machine(session);
+  if (!has(feature::instance_fencing) || MUTANT("fencing_covers_all_instances"))
+    return session.agent() == confirm.agent && base::is_agent_name(confirm.agent);
+  return base::parse_session_text(session.uid, session.program).owner == confirm.agent &&
+         base::names_agent_machine(confirm.agent);
+}
 
 void RecoveryRules::end_wait_of_failure(SessionId id, Effects& effects) {
   sessions_.end_wait_of_failure(id);
@@ -45,6 +46,7 @@ void RecoveryRules::declare_harmless(const Step& step, SessionId by, SessionId i
 void RecoveryRules::advance_failure(SessionId id, bool harmless, Effects& effects) {
   Failure failure = *failures_.find(id);
   failure.harmless = failure.harmless || harmless;
+  if (harmless) failure.awaited.clear();
   const Session* holder = sessions_.find(failure.holder);
   const bool stays_open = failure.holder == kNobody || failure.gathers ||
                           (harmless && MUTANT("retention_failure_stays_open"));
@@ -106,10 +108,14 @@ void RecoveryRules::forget_holder(SessionId holder, Effects& effects) {
   for (const SessionId id : failures_.open_of(holder)) complete_failure(id, effects);
 }
 
-// The failure of a cold start ends only when the data has been checked.
+// The failure of a cold start ends only when the data has been checked, unless all its holders were
+// on members' machines [safety rule 134].
 void RecoveryRules::end_failure_if_done(SessionId id, Effects& effects) {
-  if (failures_.find(id)->holder == kNobody && !MUTANT("confirmation_opens_cold_lockspace")) return;
   const auto* mark = state_.find_retaining(base::bytes_of(failures_.find(id)->lockspace));
+  const bool ends_by_itself = mark != nullptr && mark->members_only;
+  if (failures_.find(id)->holder == kNobody && !ends_by_itself &&
+      !MUTANT("confirmation_opens_cold_lockspace"))
+    return;
   const bool needs_repair = mark != nullptr && mark->repair && !MUTANT("retention_skips_repair");
   if (state_.stage_of(id) == FailureStage::repair && !needs_repair)
     end_failure(id, kNobody, effects);
@@ -134,7 +140,9 @@ void RecoveryRules::on(const Step& step, const Recover& recover) {
                          ? FailureChanged::Kind::tokens_checked
                          : FailureChanged::Kind::holder_stopped);
   } else if (state_.stage_of(recover.failure) >=
-             (failure->holder == kNobody ? FailureStage::fencing : FailureStage::repair)) {
+             (failure->holder == kNobody && !awaits_machines(base::bytes_of(recover.lockspace))
+                  ? FailureStage::fencing
+                  : FailureStage::repair)) {
     // After a cold start, this also states that the earlier holders have stopped.
     end_failure(recover.failure, by, step.effects);
   } else {
@@ -148,6 +156,9 @@ void RecoveryRules::on(const Step& step, const ConfirmFencing& confirm) {
   if (!has(feature::retention) || !core_.admit(step, confirm.request)) return;
   if (confirm.ticket > locks_.next_token())
     return core_.answer(step, confirm.request, Status::invalid);
+  if (confirm.agent.empty() && confirm.ticket < state_.machines().of(confirm.node).first_ticket &&
+      !MUTANT("ticket_older_than_machine"))
+    return core_.answer(step, confirm.request, Status::not_found);
   bool covers_any = false;
   for (const auto& [id, session] : sessions_.sessions()) {
     ++work_.others;
@@ -155,8 +166,12 @@ void RecoveryRules::on(const Step& step, const ConfirmFencing& confirm) {
     const SessionId holder = failure != nullptr ? failure->holder : id;
     const bool is_older =
         base::value(holder) < confirm.ticket || MUTANT("retention_ignores_ticket");
-    if (holder == kNobody || !is_older || !ran_on(session, confirm, has(feature::instance_fencing)))
-      continue;
+    if (holder == kNobody && confirm.agent.empty() &&
+        (base::value(id) < confirm.ticket || MUTANT("ticket_older_than_cold"))) {
+      covers_any |= account_for(step, confirm.request.session, id, confirm.node,
+                                FailureChanged::Kind::fenced);
+    }
+    if (holder == kNobody || !is_older || !covers(confirm, session)) continue;
     if (failure != nullptr) {
       declare_harmless(step, confirm.request.session, id, FailureChanged::Kind::fenced);
       covers_any = true;
@@ -167,6 +182,23 @@ void RecoveryRules::on(const Step& step, const ConfirmFencing& confirm) {
     }
   }
   core_.answer(step, confirm.request, covers_any ? Status::done : Status::not_found);
+  core_.on(step, Purge{});
+}
+
+// An open failure could gain locks that the sender did not know of.
+void RecoveryRules::on(const Step& step, const HolderGone& gone) {
+  const Machines::Node sender = state_.machines().of(step.origin.node);
+  if (sender.announced.machine == 0) return;
+  for (const SessionId id : gone.failures) {
+    const Failure* failure = failures_.find(id);
+    if (failure == nullptr) continue;
+    if (failure->holder == kNobody) {
+      if (sender.announced.machine == sender.recorded || MUTANT("new_machine_accounts_for_old"))
+        account_for(step, kNobody, id, step.origin.node, FailureChanged::Kind::vouched);
+    } else if (!failure->open && sessions_.find(id)->host.machine == sender.announced.machine) {
+      declare_harmless(step, kNobody, id, FailureChanged::Kind::vouched);
+    }
+  }
   core_.on(step, Purge{});
 }
 
@@ -194,6 +226,28 @@ void RecoveryRules::adopt_retained(const Step& step, const Acquire& acquire) {
 }
 
 // ---- After a cold start [safety rule 106] ----
+
+// Returns whether the failure was waiting for that node's machine.
+bool RecoveryRules::account_for(const Step& step, SessionId by, SessionId cold, base::NodeId node,
+                                FailureChanged::Kind proof) {
+  Failure failure = *failures_.find(cold);
+  if (std::erase(failure.awaited, node) == 0) return false;
+  failures_.put(cold, failure);
+  if (failure.awaited.empty() || MUTANT("one_machine_accounts_for_all"))
+    declare_harmless(step, by, cold, proof);
+  return true;
+}
+
+void RecoveryRules::end_cold_wait(Effects& effects) {
+  for (const SessionId id : failures_.open_of(kNobody)) end_failure_if_done(id, effects);
+}
+
+bool RecoveryRules::awaits_machines(base::Bytes lockspace) const {
+  const auto cold = state_.cold_failure_of(lockspace);
+  const base::RetainingLockspace* mark = cold ? state_.find_retaining(lockspace) : nullptr;
+  return mark != nullptr && mark->members_only && !failures_.find(*cold)->harmless &&
+         !MUTANT("recovery_granted_early");
+}
 
 // The request is named after a hash of the resource, so that it can be found without a search of
 // the queue. None is removed before the failure ends, which makes linear probing correct.

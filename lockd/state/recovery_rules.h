@@ -21,6 +21,13 @@ class RecoveryRules : private StateContext {
 
   void on(const Step& step, const Recover& recover);
   void on(const Step& step, const ConfirmFencing& confirm);
+  void on(const Step& step, const HolderGone& gone);
+
+  // The leases from before a cold start have run out.
+  void end_cold_wait(Effects& effects);
+
+  // Whether a lockspace for members only is in the fencing stage of a cold start.
+  bool awaits_machines(base::Bytes lockspace) const;
 
   // Executes an admitted request that adopts a retained lock.
   void adopt_retained(const Step& step, const Acquire& acquire);
@@ -46,6 +53,9 @@ class RecoveryRules : private StateContext {
 
  private:
   bool may_have_been_fenced(const Session& session) const;
+  bool covers(const ConfirmFencing& confirm, const Session& session) const;
+  bool account_for(const Step& step, SessionId by, SessionId cold, base::NodeId node,
+                   FailureChanged::Kind proof);
   void declare_harmless(const Step& step, SessionId by, SessionId id, FailureChanged::Kind proof);
   void advance_failure(SessionId id, bool harmless, Effects& effects);
   void complete_failure(SessionId id, Effects& effects);

@@ -141,8 +141,9 @@ dlm::Retainer RetentionRules::retainer_at_release(const Session& holder,
       ((flags & base::lock_flag::lost) != 0 || (lock.flags & base::lock_flag::recovery) != 0 ||
        (state_.find_retaining(lock.on.lockspace)->exceptions && writes(lock)));
   if (aborted) suspect.loss = {FailureCause::died};
-  if ((base::reports_loss(flags) || withdrawn) && !MUTANT("retention_frees_at_release"))
-    suspect.loss = {FailureCause::lost};
+  if ((base::reports_loss(flags) || (withdrawn && !aborted)) &&
+      !MUTANT("retention_frees_at_release"))
+    suspect.loss = {FailureCause::lost, false, (flags & base::lock_flag::abandoned) != 0};
   if (holder.lease_state.revoked && !MUTANT("retention_frees_revoked_lock"))
     suspect.loss = {FailureCause::revoked};
   return suspect.loss ? retainer_of(holder, suspect, aborted, effects) : dlm::Retainer();
@@ -168,9 +169,10 @@ dlm::Retainer RetentionRules::retainer_of(const Session& holder, const Suspect& 
       return open;
     }
     const bool harmless = suspect.fenced || loss.cause == FailureCause::died;
-    const SessionId id =
-        add_failure(holder, {holder.id, mark->name, loss.cause, second_, harmless},
-                    !loss.expired && !(holder.ended() && MUTANT("retention_skips_wait")));
+    Failure failure{holder.id, mark->name, loss.cause, second_, harmless};
+    failure.abandoned = loss.abandoned;
+    const SessionId id = add_failure(
+        holder, failure, !loss.expired && !(holder.ended() && MUTANT("retention_skips_wait")));
     effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::created});
     return id;
   };
@@ -186,6 +188,7 @@ void RetentionRules::extend_failure(SessionId id, const Session& holder, const S
     if (loss.cause != FailureCause::died && !suspect.fenced &&
         !MUTANT("retention_stays_harmless")) {
       Failure failure = *failures_.find(id);
+      failure.abandoned = loss.abandoned && (failure.abandoned || failure.harmless);
       failure.harmless = false;
       if (failure.cause == FailureCause::died) failure.cause = loss.cause;
       failures_.put(id, failure);
@@ -205,6 +208,7 @@ SessionId RetentionRules::add_failure(const Session& holder, const Failure& fail
   session.gid = holder.gid;
   session.pid = holder.pid;
   session.program = holder.program;
+  session.host = holder.host;
   if (waits) session.lease_state.length = holder.lease_state.length;
   const SessionId id = core_.add_session(std::move(session));
   failures_.put(id, failure);
@@ -218,8 +222,17 @@ void RetentionRules::close_retaining_lockspaces() {
   Session nobody;
   nobody.program = "cold start";
   const bool harmless = !has(feature::cold_fencing) || MUTANT("cold_start_skips_fencing");
-  for (const base::RetainingLockspace& mark : state_.retaining())
-    add_failure(nobody, {kNobody, mark.name, base::FailureCause::cold_start, 0, harmless}, false);
+  for (const base::RetainingLockspace& mark : state_.retaining()) {
+    Failure failure{kNobody, mark.name, base::FailureCause::cold_start, 0, harmless};
+    if (!harmless && (mark.members_only || MUTANT("cold_forgets_others"))) {
+      // A machine that is not recorded was never admitted [safety rule 135].
+      for (const Member& member : state_.membership()->in_force->members) {
+        if (member.machine != 0 && !member.witness) failure.awaited.push_back(member.id);
+      }
+      failure.harmless = failure.awaited.empty();
+    }
+    add_failure(nobody, failure, false);
+  }
 }
 
 }  // namespace lockd

@@ -3,11 +3,14 @@
 // stored, but are created for each call.
 #pragma once
 
+#include <type_traits>
+
 #include "lockd/state/barrier_rules.h"
 #include "lockd/state/hold_rules.h"
 #include "lockd/state/http_rules.h"
 #include "lockd/state/lease_rules.h"
 #include "lockd/state/lockspace_rules.h"
+#include "lockd/state/machine_rules.h"
 #include "lockd/state/node_return_rules.h"
 #include "lockd/state/orphan_rules.h"
 #include "lockd/state/recovery_rules.h"
@@ -33,6 +36,7 @@ class State::Rules {
   RecoveryRules recovery() const {
     return {context(), state_.failures_, state_.sessions_, state_.locks_, state_.changes_};
   }
+  MachineRules machines() const { return {context(), state_.machines_, state_.sessions_}; }
   HoldRules holds() const { return {context(), state_.holds_, state_.locks_, state_.changes_}; }
   LeaseRules leases() const {
     return {context(), state_.terms_, state_.longest_lease_, state_.sessions_};
@@ -75,7 +79,11 @@ class State::Rules {
     } else if constexpr (Applies<LockspaceRules, Body>) {
       lockspaces().on(step, body);
     } else if constexpr (Applies<NodeReturnRules, Body>) {
+      if constexpr (std::is_same_v<Body, NodePresent>)
+        machines().note_presence(step.origin.node, body);
       node_returns().on(step, body);
+    } else if constexpr (Applies<MachineRules, Body>) {
+      machines().on(step, body);
     } else {
       state_.on(step, body);
     }

@@ -74,6 +74,8 @@ std::uint64_t digest_of_life(const Session& session) {
         .word(lease_state.chosen ? 1 : 0);
   if (lease_state.revoked)
     digest.word(base::value(lease_state.revoked->node)).word(lease_state.revoked->uid);
+  if (session.host != Host{})
+    digest.word(session.host.machine).word(session.host.boot).word(session.host.is_remote ? 1 : 0);
   return digest.value();
 }
 
@@ -446,6 +448,14 @@ void SessionTable::set_lease_state(SessionId id, const LeaseState& lease_state) 
   enter(session);
 }
 
+void SessionTable::set_host(SessionId id, const Host& host) {
+  Session& session = sessions_.at(id);
+  if (session.host == host) return;
+  withdraw(session);
+  session.host = host;
+  enter(session);
+}
+
 void SessionTable::remove(SessionId id) {
   auto at = sessions_.find(id);
   CHECK(at != sessions_.end() && at->second.dead());
@@ -536,6 +546,18 @@ void SessionTable::deserialize_lease_states(base::ByteReader& in) {
     if (in.failed()) return;
     set_lease_state(id, lease_state);
   }
+}
+
+void SessionTable::serialize_hosts(base::ByteWriter& out) const {
+  for (const auto& [id, session] : sessions_) {
+    out.u64(session.host.machine);
+    out.u64(session.host.boot);
+    out.u8(session.host.is_remote ? 1 : 0);
+  }
+}
+
+void SessionTable::deserialize_hosts(base::ByteReader& in) {
+  for (const auto& [id, session] : sessions_) set_host(id, {in.u64(), in.u64(), in.count8(1) == 1});
 }
 
 template <typename Change>

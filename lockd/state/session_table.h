@@ -162,6 +162,15 @@ struct LeaseState {
   std::optional<Revocation> revoked{};
 };
 
+// Where the program of a session runs [safety rule 129].
+struct Host {
+  MachineId machine = 0;  // It is 0 if the machine is not known.
+  std::uint64_t boot = 0;
+  bool is_remote = false;  // The machine will never be known.
+
+  friend bool operator==(const Host&, const Host&) = default;
+};
+
 // The kind of a session never changes, whatever its standing.
 enum class SessionKind : std::uint8_t {
   program,  // A program on a node or behind an agent has opened it.
@@ -191,6 +200,7 @@ struct Session {
   std::vector<std::uint32_t> groups;  // The user's other ones.
 
   LeaseState lease_state;
+  Host host;
 
   // No request at or below it is ever executed (again).
   RequestId acknowledged{};
@@ -286,6 +296,7 @@ class SessionTable {
   const std::set<SessionId>& dead() const { return dead_; }
   const std::set<SessionId>& absent() const { return absent_; }
   const ByUser& dead_per_user() const { return dead_per_user_; }
+  const ByUser& failures_per_user() const { return failures_per_user_; }
   const std::set<SessionId>& bequeathed() const { return bequeathed_; }
 
   // The sessions that this daemon serves or served last, sorted.
@@ -334,6 +345,7 @@ class SessionTable {
 
   // The session may be dead.
   void set_lease_state(SessionId id, const LeaseState& lease_state);
+  void set_host(SessionId id, const Host& host);
 
   // Raises the acknowledged mark and forgets the replies up to it.
   void acknowledge(SessionId id, RequestId up_to);
@@ -356,6 +368,8 @@ class SessionTable {
   // there.
   void serialize_lease_states(base::ByteWriter& out) const;
   void deserialize_lease_states(base::ByteReader& in);
+  void serialize_hosts(base::ByteWriter& out) const;
+  void deserialize_hosts(base::ByteReader& in);
 
  private:
   struct Daemon {

@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "dlm/slots.h"
 #include "lockd/state/image.h"
+#include "lockd/state/members_only.h"
 #include "lockd/state/rules.h"
 
 namespace lockd {
@@ -237,6 +238,7 @@ Opened State::open_session(const Step& step, const Open& open) {
   session.program = open.program;
   if (has(feature::shares)) session.groups = open.groups;
   session.lease_state = Rules(*this).leases().first_lease_state(step.origin.node);
+  session.host = Rules(*this).machines().host_of(session);
   opened.outcome = Opened::Outcome::opened;
   opened.generation = session.generation;
   opened.session = add_session(std::move(session));
@@ -272,6 +274,8 @@ Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
                  session->at == step.origin;
     return again ? Resumed::Outcome::resumed : Resumed::Outcome::overtaken;
   }
+  if (!Rules(*this).machines().note_resume(*session, step.origin.node))
+    return Resumed::Outcome::lost;
   if (session->attached()) {
     step.effects.push_back(Superseded{session->at, session->id, session->generation});
   }
@@ -398,12 +402,16 @@ void State::begin_membership(const MemberSet& set,
   const bool is_new_table = !membership_;
   membership.begin(set, reads);
   set_membership(std::move(membership));
+  // No ticket from before the change may equal the next one [safety rule 130].
+  if (has(feature::machines) && machines_.follow(set, is_new_table ? 0 : next_token() + 1) &&
+      !is_new_table)
+    locks_.draw_token();
   if (is_new_table) Rules(*this).retention().close_retaining_lockspaces();
   Rules(*this).retention().forget_stops_of_former_members();
 }
 
 void State::on(const Step&, const ChangeMembers& change) {
-  if (!membership_) return;
+  if (!membership_ || !why_change_hides_holders(*this, change.set).empty()) return;
   Membership membership = *membership_;
   membership.change(change.set);
   set_membership(std::move(membership));
@@ -418,7 +426,8 @@ void State::set_membership(Membership membership) {
 void State::follow_format() {
   // The format can fall after a void attempt, and the lower one cannot store these.
   if (!has(feature::retention)) failures_ = {};
-  if (!has(feature::whole_failures)) failures_.stop_gathering();
+  if (!has(feature::whole_failures)) failures_.drop_details();
+  if (!has(feature::machines)) Rules(*this).machines().forget_all();
   while (!has(feature::absent_waiters) && !sessions_.absent().empty()) {
     const Session& session = *sessions_.find(*sessions_.absent().begin());
     sessions_.orphan(session.id, RingId(*session.ring_of_orphan()));
@@ -437,6 +446,7 @@ void State::on(const Step& step, const ColdEnd& end) {
   if (cold_ != end.cold) return;
   cold_.reset();
   if (terms_) longest_lease_ = base::Duration::zero();
+  Rules(*this).recovery().end_cold_wait(step.effects);
   free_some(kNobody, limits_.purge_step, step.effects);
 }
 
@@ -544,7 +554,8 @@ StateCounts State::counts() const {
 std::uint64_t State::digest() const {
   std::uint64_t digest =
       dlm::mix(locks_.digest(), sessions_.digest() + results_.digest() + http_.digest());
-  digest = dlm::mix(digest, lockspaces_.digest() + boots_.digest() + failures_.digest());
+  digest = dlm::mix(
+      digest, lockspaces_.digest() + boots_.digest() + failures_.digest() + machines_.digest());
   digest = dlm::mix(digest, barriers_.digest());
   digest = dlm::mix(digest, static_cast<std::uint64_t>(longest_lease_.count()));
   if (!holds_.all().empty()) digest = dlm::mix(digest, holds_.digest());

@@ -30,6 +30,7 @@
 #include "lockd/state/http_sessions.h"
 #include "lockd/state/lease_terms.h"
 #include "lockd/state/lockspace_table.h"
+#include "lockd/state/machines.h"
 #include "lockd/state/minimum_holds.h"
 #include "lockd/state/node_boots.h"
 #include "lockd/state/session_table.h"
@@ -232,6 +233,10 @@ class State final : private StateCore {
   const SessionTable& session_table() const { return sessions_; }
 
   const NodeBoots& boots() const { return boots_; }
+  const Machines& machines() const { return machines_; }
+
+  // Whether fencing the session's node stops its program [safety rule 130].
+  bool is_on_recorded_machine(const Session& session) const;
 
   const LockspaceTable& lockspaces() const { return lockspaces_; }
 
@@ -380,6 +385,7 @@ class State final : private StateCore {
   StoredResults results_;
   HttpSessions http_;
   NodeBoots boots_;
+  Machines machines_;
   Failures failures_;
   PendingDrops drops_;
   std::optional<RingId> cold_;

@@ -76,6 +76,16 @@ std::optional<SessionId> State::cold_failure_of(base::Bytes lockspace) const {
   return failures_.find_open(kNobody, base::text_of(lockspace));
 }
 
+// Until the member set first records a machine for an id, the id alone counts.
+bool State::is_on_recorded_machine(const Session& session) const {
+  if (!session.agent().empty() || session.host.is_remote) return false;
+  if (!has(feature::machines) || MUTANT("confirmation_covers_id")) return true;
+  const MachineId recorded = machines_.of(session.at.node).recorded;
+  if (recorded != 0) return session.host.machine == recorded;
+  const Member* member = membership_->in_force->find(session.at.node);
+  return member == nullptr || !member->replaced;
+}
+
 // An agent moves to another node when its node restarts, and must still find its own orphans.
 bool State::is_on_machine_of(const Session& owner, base::NodeId node, std::uint32_t uid) const {
   return owner.at.node == node ||

@@ -21,9 +21,11 @@ liblock::ClientConfig client_config(base::Random& random, const Traffic& traffic
     config.version = base::feature::client_margin.version - 1;
   if (traffic.retention && random.chance(1, 5))
     config.version = base::feature::retention.version - 1;
+  if (traffic.only_current) config.version = base::kNewestProtocolVersion;
   if (lease.length > Duration(0)) {
-    config.version = lease.old_protocol ? base::feature::session_leases.version - 1
-                                        : base::kNewestProtocolVersion;
+    config.version = lease.old_protocol && !traffic.only_current
+                         ? base::feature::session_leases.version - 1
+                         : base::kNewestProtocolVersion;
     config.lease = {lease.length, lease.or_less};
   }
   if (traffic.gateways && config.version == base::kNewestProtocolVersion && random.chance(1, 2)) {
@@ -69,13 +71,16 @@ Client::Client(std::size_t machine, const VirtualClock& clock, base::Random rand
       resources_(resources),
       traffic_(traffic),
       number_(number),
-      wire_(client_config(random_, traffic, lease)) {}
+      wire_(client_config(random_, traffic, lease)) {
+  ignores_losses = number % 3 == 0;
+}
 
 void Client::take_part(const BarrierPlan& plan, BarrierChecker& checker, Coverage& coverage) {
   barriers_.emplace(plan, clock_, random_, checker, coverage, wire_, number_);
 }
 
 void Client::take_events(Duration now) {
+  write_notes();
   while (auto event = wire_.poll_event()) {
     if (wire_.session() && wire_.session() != session_ &&
         !std::holds_alternative<liblock::GrantLost>(*event) &&
@@ -276,6 +281,7 @@ void Client::tell_deadlines(Duration now) {
 void Client::on_session(Duration now) {
   const auto before = std::exchange(session_, wire_.session());
   ignores_revocation_ = false;
+  sessions_.push_back(*session_);
   if (barriers_) barriers_->on_session(*session_);
   for (const auto& [id, request] : requests_) {
     if (request.granted) continue;

@@ -23,6 +23,7 @@
 #include "tests/sim/coverage.h"
 #include "tests/sim/lease_checker.h"
 #include "tests/sim/lock_checker.h"
+#include "tests/sim/note_files.h"
 #include "tests/sim/run_options.h"
 #include "tests/sim/virtual_clock.h"
 
@@ -122,6 +123,13 @@ class Client {
   void confirm_fencing(Duration now, const liblock::operations::ConfirmFencing& fencing);
   bool is_repairing() const;
 
+  // These do what liblock/api/note_files.h does.
+  void take_notes();
+  void write_notes();
+
+  // The work of all its sessions ends, everywhere or where an exit ends it.
+  void end_work(bool everywhere, const std::set<std::string>& lockspaces);
+
   // The process dies. What it leaves behind others may hear of, who then try to adopt it.
   void die(Duration now);
   std::vector<LeftBehind> left_behind() const;
@@ -175,6 +183,11 @@ class Client {
   // If it is not zero, the client only recovers failures, and acts on one listing in so many.
   std::uint64_t recovery_pace = 0;
   liblock::protocol::Retention last_listing;
+  bool is_unattended = false;  // It confirms nothing in a lockspace for members only.
+
+  NoteFiles::Folder passed_notes;  // They are in the socket.
+  bool is_wrapper = false;         // Its work outlives it.
+  bool ignores_losses = false;
 
   // The access rules deny it all names that begin like this, and it was granted one all the same.
   std::optional<std::string> forbidden;
@@ -269,6 +282,7 @@ class Client {
   void on_answer(Duration now, const liblock::protocol::Response& answer);
   void recover(Duration now, const liblock::protocol::FailureInfo& failure);
   void recover_cold_start(Duration now, const liblock::protocol::FailureInfo& failure);
+  bool may_confirm(const liblock::protocol::FailureInfo& failure) const;
   void declare(Duration now, const liblock::protocol::FailureInfo& failure,
                liblock::operations::Recover::Step step);
   void adopt(Duration now, const liblock::protocol::RetainedLocks& listed);
@@ -314,6 +328,8 @@ class Client {
   std::uint64_t last_owner_ = 0;
   std::map<std::uint32_t, base::SessionId> listed_failures_;  // The keys are open queries.
   bool is_listing_ = false;
+  NoteFiles::Folder notes_;
+  std::vector<base::SessionId> sessions_;  // All that it has had.
   bool joined_ = false;
   bool winding_down_ = false;
   bool letting_go_ = false;

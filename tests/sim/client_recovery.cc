@@ -45,9 +45,15 @@ void Client::on_answer(Duration now, const liblock::protocol::Response& answer) 
   }
 }
 
+bool Client::may_confirm(const liblock::protocol::FailureInfo& failure) const {
+  return !is_unattended || std::ranges::none_of(last_listing.marks, [&](const auto& mark) {
+    return mark.lockspace.name == failure.lockspace && mark.lockspace.members_only;
+  });
+}
+
 void Client::recover(Duration now, const liblock::protocol::FailureInfo& failure) {
   if (failure.stage != base::FailureStage::repair && random_.chance(3, 4)) {
-    if (failure.harmless) return;
+    if (failure.harmless || !may_confirm(failure)) return;
     return declare(
         now, failure,
         random_.chance(1, 2) ? Recover::Step::holder_stopped : Recover::Step::tokens_checked);
@@ -59,7 +65,8 @@ void Client::recover(Duration now, const liblock::protocol::FailureInfo& failure
 }
 
 void Client::recover_cold_start(Duration now, const liblock::protocol::FailureInfo& failure) {
-  if (failure.stage == base::FailureStage::fencing && (winding_down_ || random_.chance(1, 2)))
+  if (failure.stage == base::FailureStage::fencing && may_confirm(failure) &&
+      (winding_down_ || random_.chance(1, failure.awaited.empty() ? 2 : 2 * recovery_pace)))
     return declare(now, failure, Recover::Step::holder_stopped);
   if (failure.stage == base::FailureStage::repair && (winding_down_ || random_.chance(1, 4))) {
     checker_.cold_start_recovered(failure.lockspace, failure.id);
@@ -103,6 +110,27 @@ bool Client::is_repairing() const {
 
 void Client::confirm_fencing(Duration now, const liblock::operations::ConfirmFencing& fencing) {
   if (const auto operation = wire_.confirm_fencing(clock_now(now), fencing)) operates(*operation);
+}
+
+void Client::take_notes() {
+  for (auto& [name, file] : std::exchange(passed_notes, {})) {
+    if (wire_.take_note(name)) notes_[name] = std::move(file);
+  }
+}
+
+void Client::write_notes() {
+  while (const auto update = wire_.notes().poll_update()) {
+    notes_.at(update->first)->state = update->second;
+    if (update->second == base::NoteState::stopped) notes_.erase(update->first);
+  }
+}
+
+void Client::end_work(bool everywhere, const std::set<std::string>& lockspaces) {
+  if (!everywhere && (is_wrapper || outlives_socket())) return;
+  for (const base::SessionId session : sessions_) {
+    checker_.work_ended(
+        session, [&](const std::string& name) { return everywhere || lockspaces.contains(name); });
+  }
 }
 
 }  // namespace sim

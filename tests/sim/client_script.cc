@@ -212,7 +212,7 @@ void Client::release(Duration now, base::RequestId id) {
   }
   // The program abandons its work, which may be half done.
   if (traffic_.abandons && is_current() && !winding_down_ && random_.chance(1, 8))
-    flags |= random_.chance(1, 3) ? lost : aborted;
+    flags |= random_.chance(1, 3) && !traffic_.only_aborts ? lost : aborted;
   if (flags == 0 && wire_.give_back_lent(clock_now(now), id)) {
     checker_.client_releases(now, name_of(id), flags, value);
     checker_.client_released(now, name_of(id));

@@ -47,7 +47,8 @@ std::unique_ptr<Client> World::new_client(std::size_t index) {
     client->roams = false;
     client->agent.reset();
   }
-  client->host = client->agent ? agent_name(*client->agent) : base::to_string(node_id(machine));
+  client->host = client->agent ? agent_name(*client->agent) : host_of(machine);
+  if (options_.recovery.is_on) prepare_for_recovery(*client);
   if (index >= options_.clients) {
     client->take_part(barrier_plan_, barrier_checker_, coverage_);
   }
@@ -72,12 +73,14 @@ void World::to_client(const Occurrence& occurrence) {
   switch (occurrence.what) {
     case Happening::daemon_bytes:
       if (client.connection != occurrence.number) return;
+      client.take_notes();
       client.wire().handle_bytes(now, occurrence.bytes);
       break;
     case Happening::daemon_gone:
       if (client.connection != occurrence.number) return;
       client.connection.reset();
       client.wire().handle_disconnected(now);
+      client.passed_notes.clear();
       break;
     case Happening::client_timer:
       if (client.timer_number != occurrence.number) return;
@@ -87,6 +90,7 @@ void World::to_client(const Occurrence& occurrence) {
       client.act(now_);
       queue_.push(std::max(client.next_act(), now_), Happening::client_acts, occurrence.node);
       if (end_if_refused(occurrence.node)) return;
+      if (options_.recovery.is_on && stop_after_loss(occurrence.node)) return;
       if (!healed_ && !options_.faultless && client.is_repairing() && random_.chance(1, 6)) {
         coverage_.add("storage.repairer_died");
       } else {
@@ -179,6 +183,7 @@ void World::disconnect(std::size_t index) {
     queue_.push(pipe_time(index), Happening::client_gone, client.server, *client.connection);
   }
   client.connection.reset();
+  drop_passed_notes(client);
   client.wire().handle_disconnected(machines_[client.machine()]->clock().at(now_));
 }
 

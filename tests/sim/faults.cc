@@ -212,6 +212,7 @@ void World::break_connection(std::size_t index) {
 void World::kill_client(std::size_t index) {
   say(clients_[index]->machine(), "client " + std::to_string(index) + " dies");
   coverage_.add("fault.client_death");
+  if (options_.recovery.is_on) clients_[index]->end_work(false, trusting_lockspaces());
   replace_client(index);
 }
 

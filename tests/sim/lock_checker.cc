@@ -203,6 +203,10 @@ void LockChecker::mark_in_effect(TrueTime at, const base::RetainingLockspace& ma
 void LockChecker::machine_fenced(const std::string& machine) {
   impl_->machine_fenced(machine);
 }
+void LockChecker::work_ended(SessionId session,
+                             const std::function<bool(const std::string&)>& where) {
+  impl_->work_ended(session, where);
+}
 void LockChecker::cold_start_recovered(const std::string& lockspace, SessionId failure) {
   impl_->cold_start_recovered(lockspace, failure);
 }

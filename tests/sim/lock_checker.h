@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -187,6 +188,7 @@ struct Applied {
   // lockspaces are, and which failed processors they still wait for.
   std::vector<std::pair<base::SessionId, base::Processor>> attached{};
   std::vector<dlm::Deadlock> deadlocks{};
+  std::vector<dlm::LockName> refused_as_deadlock{};  // Each is a session and a request.
   std::vector<LockspaceSeen> lockspaces{};
   std::vector<base::Processor> failed{};  // Of all lockspaces.
 
@@ -334,6 +336,9 @@ class LockChecker {
 
   // The machine has lost its power. Report this before the deaths of its programs.
   void machine_fenced(const std::string& machine);
+
+  // Nothing works under the session's locks in these lockspaces any more, except persistent ones.
+  void work_ended(base::SessionId session, const std::function<bool(const std::string&)>& where);
 
   // All holders from before the cold start with this failure have stopped, and the data is sound.
   void cold_start_recovered(const std::string& lockspace, base::SessionId failure);

@@ -145,6 +145,7 @@ class LockChecker::Impl {
   void end_uses_of(TrueTime at, SessionId id, bool died);
   void mark_in_effect(TrueTime at, const base::RetainingLockspace& mark);
   void machine_fenced(const std::string& machine);
+  void work_ended(SessionId session, const std::function<bool(const std::string&)>& where);
   void cold_start_recovered(const std::string& lockspace, SessionId failure);
   void lease_promised(SessionId id, TrueTime until);
   void somebody_failed() { somebody_failed_ = true; }

@@ -23,6 +23,16 @@ void LockChecker::Impl::note_results(const Applied& applied) {
     results_[{deadlock.victim.session, is_part ? victim.first : deadlock.request}].cycle =
         deadlock.steps;
   }
+  for (const LockName request : applied.refused_as_deadlock) {
+    dlm::Effect refusal;
+    refusal.kind = Kind::cancelled;
+    refusal.status = dlm::Status::deadlock;
+    if (!results_.try_emplace(request, Result{refusal, format}).second) continue;
+    // A request that was never queued can only have met its own failure [safety rule 126].
+    const auto is_own = [&](const auto& failure) { return failure.second == request.session; };
+    if (std::ranges::none_of(holders_of_failures_, is_own))
+      report("RES", text(applied.at) + text(request) + " is refused as a deadlock without a cause");
+  }
 }
 
 void LockChecker::Impl::compare_result(TrueTime at, LockName request, const Told& told) {

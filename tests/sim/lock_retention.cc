@@ -103,6 +103,15 @@ void LockChecker::Impl::end_uses_of(TrueTime at, SessionId id, bool died) {
   }
 }
 
+void LockChecker::Impl::work_ended(SessionId session,
+                                   const std::function<bool(const std::string&)>& where) {
+  for (auto& [name, use] : uses_) {
+    if (name.session == session && where(mark_of(name)->name) &&
+        (locks_.at(name).flags & base::lock_flag::persistent) == 0)
+      use.harmless = true;
+  }
+}
+
 // ---- Administrators ----
 
 void LockChecker::Impl::machine_fenced(const std::string& machine) {

@@ -184,6 +184,8 @@ void Machine::start(Duration true_time) {
     // The mark stays on the first disk for ever.
     config.replica.new_uuid = options_.new_uuid && index_ == 0 && disks_ == 1;
     config.replica.boot_id = boots();
+    config.replica.machine_id = machine_id;
+    config.sessions.notes = notes;
     config.replica.cluster = cluster_;
     if (disk_.record()->last_active.number == 0) {
       config.replica.inherited = inherited_.set;

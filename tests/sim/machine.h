@@ -12,6 +12,7 @@
 #include "lockd/backlog.h"
 #include "lockd/daemon.h"
 #include "tests/sim/disk.h"
+#include "tests/sim/note_files.h"
 #include "tests/sim/plain_wire.h"
 #include "tests/sim/run_options.h"
 #include "tests/sim/seal_checker.h"
@@ -49,10 +50,18 @@ class Machine : private evs::TraceSink {
 
   // Every third start of the daemon follows a reboot, unless the run is about saved tables.
   std::uint64_t boots() const {
+    if (notes) return notes->boot;
     const bool stays_up = options_.has_restarts() || (options_.plan && !options_.plan->reboots);
     return (stays_up ? 0 : (lives_ + options_.seed + index_) / 3) + extra_boots_;
   }
-  void reboot() { ++extra_boots_; }
+  void reboot() {
+    ++extra_boots_;
+    if (notes) notes->reboot();
+  }
+
+  // Only the workload `recovery` has these. A reboot then ends all programs on the machine.
+  std::shared_ptr<NoteFiles> notes;
+  std::uint64_t machine_id = 0;
 
   // An orderly stop has two steps, like Service::stop() and Service::end() in lockd/shell/.
   void stop(Duration true_time);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "lockd/members/member_change.h"
+#include "lockd/state/members_only.h"
 #include "tests/sim/world.h"
 
 namespace sim {
@@ -31,8 +32,8 @@ void World::found_before() {
       options_.from_last_format ||
       (options_.seed % 4 == 0 && !options_.is_focused() && !options_.plan &&
        options_.workload != Workload::http && options_.workload != Workload::storage &&
-       options_.workload != Workload::groups && !options_.has_restarts() &&
-       !options_.has_backlogs());
+       options_.workload != Workload::groups && !options_.recovery.is_on &&
+       !options_.has_restarts() && !options_.has_backlogs());
   set->format = by_the_last_version ? options_.last_format() : lockd::kNewestFormat;
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     lockd::Member member;
@@ -40,6 +41,8 @@ void World::found_before() {
     member.store = machines_[i]->disk().record()->store;
     member.votes = options_.votes_of(i);
     member.witness = options_.witness && i + 1 == machines_.size();
+    if (options_.recovery.is_on && !options_.storage.mark_at)
+      member.machine = lockd::identify_machine(member.id, member.store, machines_[i]->machine_id);
     set->members.push_back(member);
   }
   if (options_.users) set->settings.rules = standing_rules();
@@ -123,6 +126,7 @@ bool World::wish(std::size_t at, MemberWish wish) {
   ChangePlan plan = plan_change(wish, *replica.table()->membership(), status.disks, status.done);
   if (plan.outcome == ChangePlan::Outcome::refused) coverage_.add("members.refused");
   if (plan.outcome != ChangePlan::Outcome::possible) return false;
+  lockd::record_machines(*replica.table(), *plan.set);
   plan.set->id = random_.u64();
   constexpr std::array kChanges = {"members.added", "members.removed", "members.replaced",
                                    "members.weighed"};

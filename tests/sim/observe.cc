@@ -435,6 +435,8 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
     } else if (const auto* replied = std::get_if<lockd::Replied>(&effect)) {
       if (replied->reply.status == lockd::Status::too_many_locks)
         coverage_.add("limits.locks_refused");
+      if (replied->reply.status == lockd::Status::deadlock)
+        told.refused_as_deadlock.push_back({replied->session, replied->reply.request});
     }
   }
   for (const auto& [name, lockspace] : state.lockspaces().all()) {

@@ -456,6 +456,55 @@ RunOptions draw_storage(std::uint64_t seed) {
   return o;
 }
 
+RunOptions draw_recovery(std::uint64_t seed) {
+  base::Random random(seed ^ 0x7265636f76657279u);
+  RunOptions o;
+  do {
+    o = RunOptions::from_seed(random.u64(), Workload::focused);
+  } while (o.nodes < 3 || o.changes() || o.updates || o.limits || o.liars || o.many_holders > 0);
+  o.seed = seed;
+  o.workload = Workload::recovery;
+  o.faulty_time += milliseconds(3000);
+  o.agents = o.barrier_clients = 0;
+  o.revoke_every = Duration(0);
+  o.core = o.witness = o.disk_loss = o.users = o.rules = o.traffic.lockspaces = false;
+  o.sluggish_disks = false;
+  if (o.clocks == Clocks::astray) o.clocks = Clocks::one_far;
+  o.crash_every = random.between(milliseconds(1000), milliseconds(6000));
+  o.blackouts = random.chance(1, 2);
+  o.client_fault_every = random.between(milliseconds(300), milliseconds(2000));
+
+  RecoveryOptions& recovery = o.recovery;
+  recovery.is_on = o.traffic.retention = true;
+  recovery.fault_every = random.between(milliseconds(700), milliseconds(3000));
+  recovery.is_unattended = o.traffic.only_aborts = random.chance(2, 3);
+  recovery.is_orderly = o.traffic.only_current = recovery.is_unattended && random.chance(1, 2);
+  recovery.loses_notes = !recovery.is_orderly && random.chance(1, 2);
+  recovery.replaces_machines = !recovery.is_unattended && random.chance(2, 3);
+  recovery.lacks_machine_id = !recovery.is_unattended && random.chance(1, 3);
+  recovery.lacks_tmpfs = !recovery.is_unattended && random.chance(1, 3);
+  o.traffic.gateways = !recovery.is_unattended && random.chance(1, 2);
+  o.traffic.orphans = !recovery.is_orderly && random.chance(1, 3);
+  o.traffic.ranges = random.chance(1, 2);
+  o.traffic.abandons = random.chance(1, 2);
+  if (recovery.is_orderly) o.pause_every = Duration(0);
+  if (recovery.is_orderly) o.aimed_faults = false;
+
+  o.storage.repairers = 2;
+  o.storage.recovery_pace = recovery.is_unattended ? 2 : 24;
+  for (const char* name : {"default", "team"}) {
+    o.storage.marks.push_back({.name = name,
+                               .dead_writers = true,
+                               .repair = random.chance(1, 2),
+                               .exceptions = true,
+                               .trust_exits = recovery.is_orderly || random.chance(2, 3),
+                               .members_only = recovery.is_unattended || random.chance(1, 2)});
+  }
+  if (!recovery.is_orderly && random.chance(1, 3))
+    o.storage.mark_at = random.between(Duration(0), o.faulty_time / 2);
+  return o;
+}
+
 RunOptions draw_updates(std::uint64_t seed) {
   base::Random random(seed ^ 0x75706461746573u);
   RunOptions o;
@@ -609,7 +658,7 @@ const std::map<std::string, Workload>& workloads() {
       {"groups", Workload::groups},     {"updates", Workload::updates},
       {"lossy", Workload::lossy},       {"restarts", Workload::restarts},
       {"loads", Workload::loads},       {"ballast", Workload::ballast},
-      {"backlogs", Workload::backlogs}};
+      {"backlogs", Workload::backlogs}, {"recovery", Workload::recovery}};
   return by_name;
 }
 
@@ -621,6 +670,7 @@ std::string to_string(Workload workload) {
 RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> workload) {
   if (workload == Workload::http) return draw_http(seed);
   if (workload == Workload::storage) return draw_storage(seed);
+  if (workload == Workload::recovery) return draw_recovery(seed);
   if (workload == Workload::groups) return draw_groups(seed);
   if (workload == Workload::updates) return draw_updates(seed);
   if (workload == Workload::restarts) return draw_restarts(seed);

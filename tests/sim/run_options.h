@@ -29,6 +29,7 @@ enum class Workload : std::uint8_t {
   http,      // As `focused`, `cluster` or `disaster`, with HTTP sessions beside the other clients.
   storage,   // As `http` or its basis, with retaining lockspaces and byte ranges.
   groups,    // As `focused` or `cluster`, with few locks and with members that share a state.
+  recovery,  // As `focused`, with retaining lockspaces, notes, reboots and a fencing service.
   updates,   // As `cluster`, with a held format, and nodes that are updated and set back.
   restarts,  // As `focused`, `disaster` or `updates`, with daemons that stop in order at any
              // moment.
@@ -74,8 +75,10 @@ struct Traffic {
   bool writers = false;         // Clients ask for an exclusive lock on the name that others hoard.
   bool large_requests = false;  // Some requests of a probe fill a datagram.
   bool ranges = false;          // Clients with the current library lock byte ranges.
-  bool retention = false;  // Lockspaces are marked, and some libraries are too old to know that.
-  bool abandons = false;   // Some releases ask for the lock to be retained.
+  bool retention = false;     // Lockspaces are marked, and some libraries are too old to know that.
+  bool abandons = false;      // Some releases ask for the lock to be retained.
+  bool only_aborts = false;   // With `abandons`: the work under such a lock has always stopped.
+  bool only_current = false;  // All clients have the current library.
 
   bool plain() const {
     return !modes && !values && !cached && !transactions && !several && !orphans && !lockspaces &&
@@ -115,6 +118,17 @@ struct StorageOptions {
   std::uint64_t recovery_pace = 0;  // A repairer acts on a failure in one of so many listings.
   Duration fence_every{};
   Duration purge_every{};
+};
+
+struct RecoveryOptions {
+  bool is_on = false;
+  bool is_unattended = false;  // Nobody confirms a failure once its lockspace has all options.
+  bool is_orderly = false;     // Every holder stops at a loss, so no node may need a reboot.
+  bool loses_notes = false;
+  bool replaces_machines = false;
+  bool lacks_machine_id = false;  // These two are about the first machine.
+  bool lacks_tmpfs = false;
+  Duration fault_every{};
 };
 
 struct RestartOptions {
@@ -237,6 +251,7 @@ struct RunOptions {
 
   HttpOptions http;
   StorageOptions storage;
+  RecoveryOptions recovery;
   RestartOptions restarts;
   BacklogOptions backlogs;
   std::size_t chunk_bytes = 0;  // If it is set, snapshots travel in one such chunk at a time.

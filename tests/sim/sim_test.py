@@ -5,7 +5,8 @@ the same seed, exit codes as documented, and planted bugs found by a judge.
 usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
                                         | staged SEEDS | slow SEEDS | outages SEEDS | http SEEDS | links ROUNDS
                                         | storage SEEDS | groups SEEDS | updates SEEDS | restarts SEEDS | lossy SEEDS
-                                        | backlogs SEEDS | loads SEEDS | ballast SEEDS | replay | usage | canaries | loss
+                                        | backlogs SEEDS | loads SEEDS | recovery SEEDS
+                                        | ballast SEEDS | replay | usage | canaries | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -104,6 +105,9 @@ UPDATE_COUNTERS = ["hold.complete_update_undone", "hold.partial_update_undone", 
 RESTART_COUNTERS = ["restarts.of_all", "restarts.of_some", "restarts.reboot", "restarts.file_cut", "restarts.file_damaged",
                     "restarts.stranded",
                     "replica.saved_tables_used", "replica.orphans_resumed", "disaster.restored", "hold.partial_update_undone"]
+RECOVERY_COUNTERS = ["failure.vouched", "failure.fenced", "storage.cold_start_recovered", *(f"recovery.{name}" for name in (
+    "absent_fenced", "present_rebooted", "power_failed", "notes_deleted", "notes_restored", "disk_restored", "replaced",
+    "close_stopped", "job_ended"))]
 LOAD_COUNTERS = ["loads.renewals", "replica.snapshots_loaded", "replica.stagings_kept"]
 BALLAST_COUNTERS = ["backlogs.short", "replica.snapshots_loaded", "replica.orphans_resumed"]
 BACKLOG_COUNTERS = ["backlogs.short", "backlogs.congested", "replica.saved_tables_used", "replica.snapshots_loaded"]
@@ -312,6 +316,8 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], GROUP_COUNTERS, "--workload", "groups")
     elif what == "updates":
         seeds(program, sys.argv[3], UPDATE_COUNTERS, "--workload", "updates")
+    elif what == "recovery":
+        seeds(program, sys.argv[3], RECOVERY_COUNTERS, "--workload", "recovery")
     elif what == "loads":
         seeds(program, sys.argv[3], LOAD_COUNTERS, "--workload", "loads")
     elif what == "ballast":

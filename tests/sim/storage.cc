@@ -19,7 +19,8 @@ std::unique_ptr<Client> World::new_repairer(std::size_t node) {
                                       resources_, traffic, ++clients_made_);
   }
   client->recovery_pace = options_.storage.recovery_pace;
-  client->host = base::to_string(node_id(node));
+  client->host = host_of(node);
+  client->is_unattended = options_.recovery.is_unattended;
   return client;
 }
 
@@ -35,11 +36,13 @@ void World::mark_lockspace() {
   if (!at) return;
   const lockd::State& table = *machines_[*at]->daemon().replica().table();
   for (const base::RetainingLockspace& mark : options_.storage.marks) {
-    if (table.find_retaining(base::bytes_of(mark.name)) != nullptr) continue;
+    const base::RetainingLockspace* stored = table.find_retaining(base::bytes_of(mark.name));
+    if (stored != nullptr && *stored == mark) continue;
     const bool has_cached_locks = table.counts().rights > 0;
     lockd::MemberWish retain;
     retain.kind = lockd::MemberWish::Kind::retain;
     retain.lockspace = mark;
+    retain.lockspace.members_only &= stored != nullptr;
     if (!wish(*at, retain) || !has_cached_locks) return;
     coverage_.add("storage.marked_while_cached");
     // A node that fails now cannot return its cached locks.
@@ -89,7 +92,8 @@ void World::fence() {
 
 // The daemon or agent ends first, so nobody sees the programs exit.
 void World::cut_power(const liblock::operations::ConfirmFencing& victim) {
-  const std::string host = victim.agent.empty() ? base::to_string(victim.node) : victim.agent;
+  const std::string host =
+      victim.agent.empty() ? host_of(base::value(victim.node) - 1) : victim.agent;
   say(0, "machine " + host + " is fenced with ticket " + std::to_string(victim.ticket));
   coverage_.add(victim.agent.empty() ? "storage.node_fenced" : "storage.agent_fenced");
   lock_checker_.machine_fenced(host);
@@ -167,8 +171,9 @@ OrderedRetention World::read_retention(const lockd::Command::Body* command,
 }
 
 void World::count_change(const lockd::State& state, const lockd::FailureChanged& change) {
-  constexpr const char* kFailureEvents[] = {"created",        "extended",       "waited", "fenced",
-                                            "holder_stopped", "tokens_checked", "ended"};
+  constexpr const char* kFailureEvents[] = {"created", "extended",       "waited",
+                                            "fenced",  "holder_stopped", "tokens_checked",
+                                            "ended",   "vouched"};
   std::string what = kFailureEvents[static_cast<std::size_t>(change.kind)];
   const lockd::Failure* failure = state.failures().find(change.failure);
   if (failure != nullptr && change.kind == lockd::FailureChanged::Kind::created)

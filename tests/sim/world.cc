@@ -76,6 +76,7 @@ World::World(const RunOptions& options, bool trace)
   lock_checker_.add_listener(&barrier_checker_);
   lock_checker_.add_listener(&http_checker_);
   if (options_.plan) majority_checker_.emplace(options_.plan->promise);
+  if (options_.recovery.is_on) begin_recovery();
   begin_members();
   if (options_.barrier_clients > 0) {
     barrier_plan_ =
@@ -675,6 +676,8 @@ void World::look() {
   check_waits();
   barrier_checker_.whole(whole_for_ > 0 ? std::optional(now_ - (whole_for_ - 1) * kRestStep)
                                         : std::nullopt);
+  // The fencing service may still reboot a node.
+  if (options_.recovery.is_on) return;
   if (undisturbed_ || partition_lasts_ || whole_for_ == 0 || !members_right_ || format_rises())
     return;
   // Who has not found a daemon yet may still lose its locks, and so does a client that says no more

@@ -222,6 +222,29 @@ class World : public MachineObserver, private base::MomentListener, private Prog
                                   const lockd::Effects& effects);
   void count_change(const lockd::State& state, const lockd::FailureChanged& change);
 
+  // Notes, reboots and the fencing service: recovery.cc.
+  struct Hardware {
+    std::string host;
+    std::map<lockd::MachineId, std::string> hosts;  // These are all that have had this id.
+    std::optional<NoteFiles::Folder> backup;
+    bool may_need_reboot = false;
+    std::map<std::tuple<base::SessionId, base::NodeId, bool>, Duration>
+        due_since;  // Its service's.
+  };
+  void begin_recovery();
+  void install_machine(std::size_t node);
+  std::string host_of(std::size_t node) const;
+  void prepare_for_recovery(Client& client);
+  std::set<std::string> trusting_lockspaces() const;
+  void drop_passed_notes(Client& client);
+  bool stop_after_loss(std::size_t client);
+  void strike_machine();
+  void spoil_notes(std::size_t node);
+  void replace_machine(std::size_t node);
+  void run_fencers();
+  void run_fencer(std::size_t node);
+  void fence_target(const lockd::State& table, const liblock::protocol::FencingTarget& target);
+
   // Bans of agents: bans.cc.
   void change_ban();
   bool lift_a_ban(std::size_t at);
@@ -382,6 +405,8 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   bool had_shared_lease_ = false;  // An epoch had a format without leases per session.
   std::vector<liblock::operations::Revoke> revocations_;
   std::vector<liblock::operations::ConfirmFencing> fencings_;
+  std::vector<Hardware> hardware_;
+  Duration next_fencing_at_{};
   std::vector<Agent> agents_;
   std::optional<GroupPlay> groups_;
   std::optional<ProcessPlay> processes_;

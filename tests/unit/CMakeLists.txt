@@ -151,6 +151,7 @@ ringlock_test(lockd_failures_test MUTABLE
   LINKS lockd_state)
 ringlock_test(lockd_loss_test MUTABLE
   SOURCES lockd/clients/loss_detector_test.cc lockd/clients/retention_daemon_test.cc
+    lockd/clients/vouching_test.cc lockd/clients/machines_test.cc
   LINKS test_cluster)
 ringlock_test(lockd_replica_test MUTABLE
   SOURCES

@@ -69,7 +69,15 @@ void LockspaceVerb::add_retain(CLI::App& verb) {
       ->add_flag("--exceptions", mark.exceptions,
                  "Also retain such locks if an exception ends their block in Python or C++")
       ->needs(dead_writers);
+  auto* trust_exits =
+      retain_->add_flag("--trust-exits", mark.trust_exits,
+                        "State that no work outlives its holder, so that an exit replaces fencing");
+  auto* members_only = retain_->add_flag(
+      "--members-only", mark.members_only,
+      "Admit only programs on the nodes, so that a cold start needs no confirmation");
   retain_->add_flag("--off", retain_options_.off, "Stop retaining locks in this lockspace")
+      ->excludes(trust_exits)
+      ->excludes(members_only)
       ->excludes(dead_writers)
       ->excludes(repair);
   add_change_terms(*retain_, retain_options_.dry_run, retain_options_.from, wait_);

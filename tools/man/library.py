@@ -158,7 +158,8 @@ PAGES = {
         "lock_repair_begin lock_repair_failure lock_repair_lock lock_repair_valid_for_ns lock_repair_commit lock_repair_close":
             "repair the data of a failed holder",
         "lock_failures lock_await_failure lock_retained_locks lock_retention": "list failures and their locks",
-        "lock_confirm_failure lock_fencing_ticket lock_confirm_fencing": "confirm that a failed holder is harmless",
+        "lock_confirm_failure lock_close_stopped lock_fencing_ticket lock_confirm_fencing":
+            "confirm that a failed holder is harmless",
         "lock_adopt lock_declare_recovered": "adopt or free retained locks",
     },
     "lockspace": {
@@ -210,7 +211,7 @@ PAGES = {
     "ticket": {
         "lock_ticket_new lock_ticket_wait lock_ticket_obstacle lock_ticket_advice lock_ticket_read lock_ticket_end "
         "lock_ticket_abort lock_ticket_release_sent lock_ticket_free": "follow an operation without callbacks",
-        "lock_ticket_connect lock_ticket_lease_ms lock_ticket_close": "connect a language binding",
+        "lock_ticket_connect lock_ticket_lease_ms lock_ticket_stopped lock_ticket_close": "connect a language binding",
         "lock_ticket_acquire lock_ticket_share lock_ticket_keep lock_ticket_token lock_ticket_valid_for_ns "
         "lock_ticket_revocation":
             "take locks from a language binding",

@@ -39,10 +39,18 @@ typedef struct lock_retention_info {
   int repair;       /* Retained locks wait for a program that repairs the data. */
   int in_effect;    /* All cached locks have been recalled. */
   int exceptions;   /* Write locks that are released with LOCK_FLAG_ABORT are retained too. */
+  int trust_exits;  /* A holder counts as harmless once its process has exited. */
+  int members_only; /* Only programs on the members' machines can take locks. */
 } lock_retention_info;
 
 /* Reports whether a lockspace retains locks. Set info->size before the call. */
 LOCK_API int lock_retention(lock_client* client, const char* lockspace, lock_retention_info* info);
+
+/* Closes the client as lock_close() does, and states that all work under its locks has stopped for
+ * good, including the work under locks that it has lost. Their failures then need no fencing. The
+ * call also works while the daemon is down. It states nothing about a session in which the client
+ * has asked for a persistent lock, and has an effect only on a node, from cluster format 13 on. */
+LOCK_API void lock_close_stopped(lock_client* client);
 
 enum lock_failure_cause {
   LOCK_CAUSE_LOST = 0,      /* The holder's lease ran out, or may have. */

@@ -76,6 +76,9 @@ LOCK_API int lock_ticket_connect(lock_ticket ticket, lock_ticket client,
 /* Returns what lock_lease_ms() returns, or 0 if the connection is not established. */
 LOCK_API uint64_t lock_ticket_lease_ms(lock_ticket connection);
 
+/* Makes the connection end with lock_close_stopped() instead of lock_close(). */
+LOCK_API void lock_ticket_stopped(lock_ticket connection);
+
 /* Ends and frees all tickets that belong to `client`, including granted locks. */
 LOCK_API void lock_ticket_close(lock_ticket client);
 

@@ -139,9 +139,10 @@ class Client(Connectable):
         snapshot to the file in the background. With `rejoin`, the member survives a restart of its daemon."""
         return GroupMember(self, group, name, save, load, rank, rejoin, transfer_timeout)
 
-    def close(self) -> None:
-        """Releases all locks, and makes waiting calls raise LockError. A closed client stays closed."""
-        self._session.close()
+    def close(self, *, stopped: bool = False) -> None:
+        """Releases all locks, and makes waiting calls raise LockError. A closed client stays closed. `stopped` states that all
+        work under its locks has ended, so that the locks that it has lost in a retaining lockspace need no fencing."""
+        self._session.close(stopped)
 
     def __enter__(self) -> Client:
         return self

@@ -97,6 +97,7 @@ _FUNCTIONS: dict[str, tuple[object, tuple[object, ...]]] = {
     # A library without this function would ignore Options.lease_ms and Request.range, so the import must fail with it.
     "lock_ticket_lease_ms": (c_uint64, (_TICKET,)),
     "lock_ticket_close": (None, (_TICKET,)),
+    "lock_ticket_stopped": (None, (_TICKET,)),
     "lock_ticket_acquire": (c_int, (_TICKET, _TICKET, POINTER(Request), c_size_t, c_uint64)),
     "lock_ticket_share": (c_int, (_TICKET, _TICKET)),
     "lock_ticket_keep": (c_int, (_TICKET, _TICKET, c_uint)),

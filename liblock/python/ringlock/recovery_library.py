@@ -35,7 +35,7 @@ class Retained(ctypes.Structure):
 
 _FUNCTIONS: dict[str, tuple[object, tuple[object, ...]]] = {
     "lock_connect": (c_int, (POINTER(Options), POINTER(c_void_p))),
-    "lock_close": (None, (c_void_p,)),
+    "lock_close_stopped": (None, (c_void_p,)),
     "lock_advice": (c_size_t, (c_void_p, c_char_p, c_size_t)),
     "lock_acquire_with": (c_int, (c_void_p, POINTER(Request), c_int, POINTER(Outcome))),
     "lock_release": (c_int, (c_void_p, POINTER(Grant))),

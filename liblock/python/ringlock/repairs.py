@@ -36,7 +36,8 @@ def _range_of(start: int, end: int) -> Range | None:
 
 class Repair:
     """Entering the block waits for a failure, and adopts all its locks. The end of the block frees them. After an exception
-    they are retained again. The object has a connection of its own, and belongs to one thread."""
+    they are retained again. All work of the repair must end within the block. The object has a connection of its own, and
+    belongs to one thread."""
 
     failure = 0
     cause = ""
@@ -129,7 +130,7 @@ class Repair:
         repair, client = self._repair, self._client
         self._repair, self._client, self._further = ctypes.c_void_p(), ctypes.c_void_p(), []
         blocking.lock_repair_close(repair)
-        blocking.lock_close(client)
+        blocking.lock_close_stopped(client)
 
     def _repeat(self, attempt: typing.Callable[[int], int], seconds: float) -> None:
         deadline = time.monotonic() + seconds

@@ -101,8 +101,10 @@ class Session:
         """Ends all operations and releases all locks. The next operation connects again."""
         liblock.lock_ticket_close(self.client)
 
-    def close(self) -> None:
+    def close(self, stopped: bool = False) -> None:
         try:
+            if stopped:
+                liblock.lock_ticket_stopped(self._connection.number)
             self.await_releases()
         finally:
             self.closed = True

@@ -10,6 +10,7 @@
 #include "lockd/clients/access/access_rules.h"
 #include "lockd/clients/admin/wait_ends.h"
 #include "lockd/replica/member_advice.h"
+#include "lockd/state/members_only.h"
 
 namespace lockd {
 
@@ -312,12 +313,42 @@ protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, 
     case ChangePlan::Outcome::possible:
       break;
   }
+  lockd::record_machines(*table, *plan.set);
+  if (const std::string why = why_change_hides_holders(*table, *plan.set); !why.empty()) {
+    if (table->cold()) return say(ChangeOutcome::under_way, "the cluster is starting cold");
+    return say(ChangeOutcome::refused, why);
+  }
   if (only_try) return say(ChangeOutcome::possible, plan.text);
   plan.set->id = draw_();
   if (!replica_.submit(now, ChangeMembers{*plan.set})) {
     return say(ChangeOutcome::under_way, "this node is busy");
   }
   return say(ChangeOutcome::under_way, plan.set->change);
+}
+
+// It waits until all daemons have named their machines, so that one change is enough.
+void MemberRequests::record_machines(Instant now) {
+  const State& table = *replica_.table();
+  const Membership& membership = *table.membership();
+  const auto differs = [&](const Member& member) {
+    return table.machines().of(member.id).announced.machine != member.machine;
+  };
+  if (table.retaining().empty() || std::ranges::none_of(membership.in_force->members, differs))
+    return;
+  const MembersStatus members = replica_.members();
+  const auto is_known = [&](const Disk& disk) {
+    return membership.in_force->find(disk.node) == nullptr ||
+           table.machines().of(disk.node).announced.machine != 0;
+  };
+  if (!members.done || membership.wanted != nullptr || replica_.awaits_change() ||
+      !std::ranges::all_of(members.disks, is_known) ||
+      replica_.status(now).configuration.members.front() != self_)
+    return;
+  MemberSet next = successor_of(*membership.in_force);
+  if (!lockd::record_machines(table, next)) return;
+  next.change = "the machines of the members were recorded";
+  next.id = draw_();
+  static_cast<void>(replica_.submit(now, ChangeMembers{next}));
 }
 
 protocol::Rules MemberRequests::answer(const protocol::RulesQuery& query) const {

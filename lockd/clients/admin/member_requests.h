@@ -70,6 +70,9 @@ class MemberRequests {
   liblock::protocol::AdminAnswer answer(Instant now, const Peer& peer,
                                         const liblock::protocol::AdminCall& call) const;
 
+  // One member of the ring orders a change if the member set lacks a machine [safety rule 129].
+  void record_machines(Instant now);
+
   liblock::protocol::Rules answer(const liblock::protocol::RulesQuery& query) const;
   liblock::protocol::Names answer(const liblock::protocol::NamesQuery& query) const;
   liblock::protocol::Bans answer(const liblock::protocol::BansQuery& query) const;

@@ -3,6 +3,7 @@
 #include <variant>
 
 #include "base/range_rules.h"
+#include "lockd/state/members_only.h"
 
 namespace lockd {
 namespace {
@@ -19,8 +20,12 @@ class RefusalAdvice {
         (acquire.flags & base::lock_flag::adopt_orphan) != 0)
       return "a recovery request cannot adopt an ordinary orphan lock; leave out the flag ORPHAN";
     if (status_ == Status::invalid) return on_range(acquire.range, acquire.flags);
+    if (status_ == Status::not_permitted) return on_lockspace(acquire.lockspace);
     if (acquire.adopts) return on_failure(acquire.adopts->failure, acquire.lockspace);
-    return acquire.recovery ? std::string() : on_lockspace(acquire.lockspace);
+    if (!acquire.recovery) return on_lockspace(acquire.lockspace);
+    const auto cold = table_.cold_failure_of(base::bytes_of(acquire.lockspace));
+    const bool awaits = cold && !table_.failures().find(*cold)->awaited.empty();
+    return awaits ? on_failure(*cold, acquire.lockspace) : std::string();
   }
 
   std::string operator()(const AcquireAll& all) const {
@@ -83,6 +88,11 @@ class RefusalAdvice {
   }
 
   std::string on_lockspace(const std::string& lockspace) const {
+    if (status_ == Status::not_permitted &&
+        !admits_holder(table_, session_, base::bytes_of(lockspace))) {
+      return "the lockspace is for programs on the members' machines only; run the program on a "
+             "node, and connect to that node's socket directly";
+    }
     const auto own = table_.failures().find_open(session_.id, lockspace);
     if (status_ == Status::deadlock && own && table_.failures().find(*own)->gathers) {
       return "this program has left locks to be repaired, and their repair waits for its other "

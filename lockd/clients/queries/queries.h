@@ -74,7 +74,7 @@ class Queries {
                                    const liblock::protocol::RangesQuery& query) const;
   liblock::protocol::Retention answer(const Reader& reader,
                                       const liblock::protocol::RetentionQuery& query) const {
-    return lockd::answer(replica_, reader, config_.clock_set(), query);
+    return lockd::answer(replica_, self_.node, reader, config_.clock_set(), query);
   }
   liblock::protocol::RetainedLocks answer(
       const Reader& reader, const liblock::protocol::RetainedLocksQuery& query) const {

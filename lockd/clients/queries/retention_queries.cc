@@ -1,10 +1,12 @@
 #include "lockd/clients/queries/retention_queries.h"
-#include "base/session_text.h"
 
 #include <algorithm>
 #include <cstddef>
 #include <string>
 #include <vector>
+
+#include "base/session_text.h"
+#include "lockd/clients/recovery/fencing_targets.h"
 
 namespace lockd {
 
@@ -17,16 +19,6 @@ constexpr std::size_t kFailuresVisitedMax = 4096;
 
 // The label of a failure is shown if the reader may see one of its first so many locks.
 constexpr std::size_t kLocksForLabel = 16;
-
-protocol::Presence presence_of(const State& table, const Failure& failure, const Session& session) {
-  if (failure.holder == kNobody || !session.agent().empty()) return protocol::Presence::unknown;
-  if (table.is_present(session.at.node)) return protocol::Presence::present;
-  // The table forgets the orderly stop of a removed node, which must not be fenced for that.
-  if (table.membership()->in_force->find(session.at.node) == nullptr)
-    return protocol::Presence::unknown;
-  return table.failures().stopped().contains(session.at.node) ? protocol::Presence::stopped
-                                                              : protocol::Presence::absent;
-}
 
 // The label is usually the command line of the failed holder.
 bool may_see_label(const State& table, const Reader& reader, SessionId id) {
@@ -43,7 +35,8 @@ protocol::FailureInfo describe_failure(const State& table, SessionId id, std::in
   const Failure& failure = *table.failures().find(id);
   const Session& session = *table.find(id);
   const base::SessionText text = base::parse_session_text(session.uid, session.program);
-  const auto instance = text.caller ? std::nullopt : base::parse_owner(text.owner).instance;
+  const std::string_view instance =
+      text.caller ? "" : base::parse_owner(text.owner).instance.value_or("");
   return {.id = id,
           .lockspace = failure.lockspace,
           .cause = failure.cause,
@@ -54,11 +47,12 @@ protocol::FailureInfo describe_failure(const State& table, SessionId id, std::in
           .holder = failure.holder,
           .node = session.at.node,
           .agent = std::string(session.agent()),
-          .presence = presence_of(table, failure, session),
+          .presence = presence_of_holder(table, id),
           .uid = session.uid,
           .pid = session.pid,
           .label = std::string(text.label),
-          .instance = std::string(instance.value_or("").substr(0, base::kAgentNameBytesMax))};
+          .instance = std::string(instance.substr(0, base::kAgentNameBytesMax)),
+          .awaited = failure.awaited};
 }
 
 // A ticket or an id above the recorded ceiling could be drawn again after a cold start.
@@ -68,8 +62,8 @@ const State* reportable_table(const Replica& replica) {
 
 }  // namespace
 
-protocol::Retention answer(const Replica& replica, const Reader& reader, std::int32_t clock_set,
-                           const protocol::RetentionQuery& query) {
+protocol::Retention answer(const Replica& replica, base::NodeId self, const Reader& reader,
+                           std::int32_t clock_set, const protocol::RetentionQuery& query) {
   const auto is_shown = [&](const std::string& lockspace) {
     return (query.lockspace.empty() || query.lockspace == lockspace) &&
            reader.may_see(lockspace, {});
@@ -86,6 +80,11 @@ protocol::Retention answer(const Replica& replica, const Reader& reader, std::in
   }
   if (table == nullptr) return page;
   page.ticket = table->next_token();
+  if (table->has(feature::machines) && query.detailed) {
+    for (const Member& member : table->membership()->in_force->members)
+      page.machines.push_back({member.id, member.machine, member.replaced});
+  }
+  const std::vector<Disk> here = replica.members().disks;
   const auto& failures = table->failures().all();
   std::size_t visited = 0;
   for (auto at = failures.upper_bound(query.after); at != failures.end(); ++at) {
@@ -95,6 +94,7 @@ protocol::Retention answer(const Replica& replica, const Reader& reader, std::in
     }
     if (!is_shown(at->second.lockspace)) continue;
     page.failures.push_back(describe_failure(*table, at->first, clock_set));
+    page.failures.back().targets = fencing_targets(*table, at->first, self, here);
     if (!may_see_label(*table, reader, at->first)) page.failures.back().label.clear();
   }
   return page;

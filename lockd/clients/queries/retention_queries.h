@@ -20,7 +20,7 @@ void name_program(const Session& session, auto& lock) {
 }
 
 // `clock_set` is the number of seconds by which the wall clock was set since the start.
-liblock::protocol::Retention answer(const Replica& replica, const Reader& reader,
+liblock::protocol::Retention answer(const Replica& replica, base::NodeId self, const Reader& reader,
                                     std::int32_t clock_set,
                                     const liblock::protocol::RetentionQuery& query);
 liblock::protocol::RetainedLocks answer(const Replica& replica, const Reader& reader,

@@ -150,6 +150,7 @@ void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, proto
   if (answer == protocol::Answer::granted) {
     // The table can be ahead of what is being told. The client hears next that its session is over.
     if (has_ended(slot) && !MUTANT("ended_session_is_granted")) return;
+    notes_.on_grant(slot, outcome.request);
     reply.mode = outcome.mode;
     reply.token = MUTANT("canary_locks") ? Token{base::value(outcome.token) + 1} : outcome.token;
     if (!MUTANT("sessions_value_not_told")) reply.value = outcome.value;

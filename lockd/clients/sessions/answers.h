@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "lockd/clients/connections/connections.h"
+#include "lockd/clients/recovery/notes.h"
 #include "lockd/clients/sessions/old_libraries.h"
 #include "lockd/clients/sessions/session_slot.h"
 #include "lockd/replica/replica.h"
@@ -17,12 +18,14 @@ liblock::protocol::Answer answer_to(Status status, bool to_cancel);
 class Answers {
  public:
   Answers(const SessionsConfig& config, base::NodeId node, Replica& replica,
-          Connections& connections, OldLibraries& old_libraries, SessionsStatistics& statistics)
+          Connections& connections, OldLibraries& old_libraries, Notes& notes,
+          SessionsStatistics& statistics)
       : config_(config),
         node_(node),
         replica_(replica),
         connections_(connections),
         old_libraries_(old_libraries),
+        notes_(notes),
         statistics_(statistics) {}
 
   // Whether session state may be reported. This needs an active primary component, its table, and
@@ -63,6 +66,7 @@ class Answers {
   Replica& replica_;
   Connections& connections_;
   OldLibraries& old_libraries_;
+  Notes& notes_;
   SessionsStatistics& statistics_;
 };
 

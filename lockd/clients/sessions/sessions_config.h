@@ -14,6 +14,8 @@
 #include "liblock/protocol/trays.h"
 #include "lockd/clients/cache/uses.h"
 #include "lockd/clients/connections/client_connection.h"
+#include "lockd/clients/recovery/note_store.h"
+#include "lockd/state/session_table.h"
 
 namespace lockd {
 
@@ -104,6 +106,11 @@ struct SessionsConfig {
   base::Duration receipts_collected = std::chrono::milliseconds(5);
 
   RightsConfig rights;
+
+  // Daemon sets the first two from the replica's configuration. The store may be null.
+  Host host;
+  bool has_machine_id = false;
+  std::shared_ptr<NoteStore> notes;
 
   // What corosync's programs learn about the configuration. `settings` are those at the start.
   liblock::protocol::CorosyncInfo corosync;

@@ -1,10 +1,13 @@
 #include "lockd/shell/disk/marked_file.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/random.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 #include <cerrno>
+#include <filesystem>
 #include <system_error>
 #include <utility>
 
@@ -58,6 +61,13 @@ std::string read_failure(const std::string& path, int error) {
 int sync_folder(const std::string& path) {
   const Descriptor folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   return folder && fsync(folder.get()) == 0 ? 0 : errno;
+}
+
+bool is_in_memory(const std::string& path) {
+  struct statfs found {};
+  const std::filesystem::path folder = std::filesystem::path(path).parent_path();
+  return statfs(folder.empty() ? "." : folder.c_str(), &found) == 0 &&
+         (found.f_type == TMPFS_MAGIC || found.f_type == RAMFS_MAGIC);
 }
 
 }  // namespace lockd

@@ -29,4 +29,7 @@ std::string read_failure(const std::string& path, int error);
 
 int sync_folder(const std::string& path);
 
+// Whether the file's directory is in a memory file system, which is no part of a disk snapshot.
+bool is_in_memory(const std::string& path);
+
 }  // namespace lockd

@@ -1,16 +1,14 @@
 #include "lockd/shell/disk/saved_table_file.h"
 
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <filesystem>
 #include <system_error>
 
 #include "base/os/durable_file.h"
+#include "lockd/shell/disk/marked_file.h"
 
 namespace lockd {
 
@@ -21,14 +19,6 @@ constexpr off_t kSavedTableBytesMax = 0x7ffff000;
 
 std::string error_in_words(int code) {
   return std::generic_category().message(code);
-}
-
-// A memory file system is no part of a disk snapshot.
-bool is_in_memory(const std::string& path) {
-  struct statfs found {};
-  const std::filesystem::path folder = std::filesystem::path(path).parent_path();
-  return statfs(folder.empty() ? "." : folder.c_str(), &found) == 0 &&
-         (found.f_type == TMPFS_MAGIC || found.f_type == RAMFS_MAGIC);
 }
 
 // The directory may be writable for all, like /dev/shm, so the file must be this user's own.

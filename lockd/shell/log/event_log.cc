@@ -149,6 +149,11 @@ std::string_view statement_in(const RecoveryStep& step) {
 void write_one(Log& log, const RecoveryStep& event) {
   const std::string_view message =
       event.kind == FailureChanged::Kind::ended ? "failure ended" : "failure confirmed";
+  if (event.kind == FailureChanged::Kind::vouched) {
+    return log.in_bulk(LogLevel::info, message,
+                       {{"failure", base::value(event.failure)},
+                        {"statement", "the holder's own node has shown that it has stopped"}});
+  }
   if (event.author.node == base::NodeId{})
     return log.in_bulk(LogLevel::info, message, {{"failure", base::value(event.failure)}});
   log.in_bulk(LogLevel::warning, message,

@@ -48,6 +48,60 @@ TEST_CASE("the release of a lost lock and the close before its answer say so [sa
   }
 }
 
+// The state that the last updates leave in the note.
+std::optional<base::NoteState> stated(LosingWire& wire) {
+  std::optional<base::NoteState> state;
+  while (const auto update = wire.machine.notes().poll_update()) state = update->second;
+  return state;
+}
+
+TEST_CASE("a library states that it has stopped only if it has lost nothing [safety rule 132]") {
+  using base::NoteState;
+  LosingWire wire;
+  const auto take_note = [&] {
+    CHECK_FALSE(wire.machine.take_note({base::SessionId{8}, "default"}));
+    REQUIRE(wire.machine.take_note({*wire.machine.session(), "default"}));
+    CHECK(stated(wire) == NoteState::ends_at_exit);
+  };
+  const RequestId lock = wire.hold("a", 1);
+  std::optional<NoteState> at_close;
+  std::optional<NoteState> declared = NoteState::stopped;
+  SUBCASE("with a valid lock") {
+    take_note();
+    at_close = NoteState::stopped;
+    declared.reset();
+  }
+  SUBCASE("after a loss") {
+    take_note();
+    wire.reach_deadline();
+  }
+  SUBCASE("after a loss before the note") {
+    wire.reach_deadline();
+    take_note();
+  }
+  SUBCASE("after a request to retain the lock") {
+    take_note();
+    REQUIRE(wire.machine.release(wire.now, lock, base::lock_flag::lost));
+  }
+  SUBCASE("as a wrapper that has given up") {
+    take_note();
+    wire.machine.notes().withhold_exit();
+    CHECK(stated(wire) == NoteState::received);
+    wire.machine.report_loss(wire.now);
+  }
+  SUBCASE("after a persistent request") {
+    take_note();
+    REQUIRE(
+        wire.machine.acquire(wire.now, {"default", "b", Mode::ex, base::lock_flag::persistent}));
+    CHECK(stated(wire) == NoteState::received);
+    declared.reset();
+  }
+  wire.machine.close(wire.now);
+  CHECK(stated(wire) == at_close);
+  wire.machine.notes().declare(NoteState::stopped);
+  CHECK(stated(wire) == declared);
+}
+
 std::vector<base::LockFlags> flags_of_releases(LosingWire& wire) {
   wire.drain();
   std::vector<base::LockFlags> found;
@@ -172,7 +226,8 @@ TEST_CASE("a request that the program does not see succeed is retained only if i
         wire.machine.forget(wire.now, lock);
       }
       CHECK(wire.release_says_lost() == adopts);
-      CHECK(wire.close_says_lost() == adopts);
+      // The table retains an adopted lock at any close, so only a real loss is reported.
+      CHECK(wire.close_says_lost() == (adopts && end == End::lost_unreported));
     }
   }
 }

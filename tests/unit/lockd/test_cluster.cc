@@ -140,6 +140,7 @@ void Cluster::start(std::size_t index) {
     return secret;
   };
   DaemonConfig settings = DaemonConfig::from(config);
+  if (notes_of) settings.sessions.notes = notes_of(index);
   settings.sessions.rights.new_places = [this](ConnectionId connection) {
     return places[connection] = std::make_shared<protocol::LentPlaces>();
   };

@@ -224,7 +224,9 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, const RetainOpt
   using Mark = base::RetainingLockspace;
   for (const auto& [option, name] :
        {std::pair{&Mark::dead_writers, "--dead-writers"}, std::pair{&Mark::repair, "--repair"},
-        std::pair{&Mark::exceptions, "--exceptions"}}) {
+        std::pair{&Mark::exceptions, "--exceptions"},
+        std::pair{&Mark::trust_exits, "--trust-exits"},
+        std::pair{&Mark::members_only, "--members-only"}}) {
     if (before->marks.front().lockspace.*option && !(wanted.*option))
       result->text += std::string("; this removes its option ") + name;
   }

@@ -18,7 +18,7 @@ constexpr std::uint32_t kExportVersion = 1;
 
 // An older lockctl must refuse a file with marks, because it would silently leave them out.
 constexpr std::uint32_t kExportVersionWithMarks = 2;
-constexpr std::uint32_t kExportVersionWithExceptions = 3;
+constexpr std::uint32_t kExportVersionWithMoreOptions = 3;
 
 constexpr std::uint32_t kExportedIdMax = std::numeric_limits<std::uint32_t>::max();
 constexpr std::uint32_t kExportedSessionsMax = 16384;
@@ -83,7 +83,8 @@ std::vector<base::RetainingLockspace> import_marks(const Json& file) {
   for (const Json& mark : import_list(file, "retaining_lockspaces")) {
     marks.push_back({import_bytes(mark, "name", base::AccessRule::kLockspaceBytesMax),
                      mark.at("dead_writers").get<bool>(), mark.at("repair").get<bool>(),
-                     mark.value("exceptions", false)});
+                     mark.value("exceptions", false), mark.value("trust_exits", false),
+                     mark.value("members_only", false)});
     if (marks.back().name.empty()) throw std::invalid_argument("the name of a lockspace is empty");
   }
   if (marks.size() > base::kRetainingLockspacesMax)
@@ -95,7 +96,7 @@ std::vector<base::RetainingLockspace> import_marks(const Json& file) {
 
 Settings import_settings(const Json& file) {
   const auto version = import_number(file.at("ringlock_export"), "ringlock_export", kExportedIdMax);
-  if (version < kExportVersion || version > kExportVersionWithExceptions)
+  if (version < kExportVersion || version > kExportVersionWithMoreOptions)
     throw std::invalid_argument("it was written by a newer version");
   Settings settings;
   settings.cluster = file.at("cluster").get<std::string>();
@@ -156,9 +157,11 @@ std::string file_of(const Settings& settings) {
     file["retaining_lockspaces"].push_back({{"name", export_bytes(mark.name)},
                                             {"dead_writers", mark.dead_writers},
                                             {"repair", mark.repair}});
-    if (!mark.exceptions) continue;
-    file["retaining_lockspaces"].back()["exceptions"] = true;
-    file["ringlock_export"] = kExportVersionWithExceptions;
+    if (!mark.grown()) continue;
+    file["retaining_lockspaces"].back().update({{"exceptions", mark.exceptions},
+                                                {"trust_exits", mark.trust_exits},
+                                                {"members_only", mark.members_only}});
+    file["ringlock_export"] = kExportVersionWithMoreOptions;
   }
   return file.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
 }

@@ -106,8 +106,9 @@ class LockChecks : public Checks {
     for (const ShownFailure& one : seen_.retention.failures) {
       if (remedy_of(one).empty() || ++count > kFailuresNamedMax) continue;
       Remedy remedy = advice_on(one);
-      remedy.commands = {cure::advance_failure(one.harmless || (one.is_cold_start() && !one.repair),
-                                               remedy_of(one))};
+      remedy.commands = {cure::advance_failure(
+          one.harmless || (one.is_cold_start() && !one.repair && one.awaited.empty()),
+          remedy_of(one))};
       warn("failures", summary_of(one), std::move(remedy));
     }
     if (count > kFailuresNamedMax) {

@@ -1,4 +1,5 @@
 // Checks the files, the disk, the clock, the links and the certificates of each node.
+#include <algorithm>
 #include <set>
 
 #include "liblock/reports/duration.h"
@@ -35,6 +36,7 @@ class NodeChecks : public Checks {
       check_networks(node);
       check_certificates(node);
       check_lease_limit(node);
+      check_notes(node);
     }
     check_distance(nodes);
     check_clocks();
@@ -96,6 +98,27 @@ class NodeChecks : public Checks {
     }
     return "correct this before lockd stops there; \"lockd --check-config\" on that node shows all "
            "errors";
+  }
+
+  void check_notes(const InspectedNode& node) {
+    const auto relies_on_notes = [](const protocol::RetentionMark& mark) {
+      return mark.lockspace.trust_exits || mark.lockspace.members_only;
+    };
+    if (std::ranges::none_of(seen_.retention.marks, relies_on_notes)) return;
+    const auto& counters = node.facts.counters;
+    const std::string effect = ", so its retained locks may need a reboot or a person";
+    if (find_counter(counters, "notes_on_disk")) {
+      warn("notes", named(node.id) + " does not have its socket in a tmpfs" + effect,
+           "put the socket into /run/lockd, and restart lockd there", node.id);
+    }
+    if (find_counter(counters, "machine_id_missing")) {
+      warn("notes", named(node.id) + " has no machine id" + effect,
+           "run systemd-machine-id-setup there, and restart lockd", node.id);
+    }
+    if (find_counter(counters, "notes_ignored").value_or(0) > 0) {
+      warn("notes", named(node.id) + " has holders with an outdated library" + effect,
+           "restart those programs with liblock 0.11.0 or later", node.id);
+    }
   }
 
   void check_unapplied_files(const InspectedNode& node) {

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/os/clocks.h"
+#include "liblock/api/handle.h"
 #include "liblock/reports/query.h"
 
 namespace tools::lockctl {
@@ -141,7 +142,10 @@ base::Result<Client, Failure> connect(lock_options options, const std::string& s
     options.answer_timeout_ms = at_once ? 0 : std::max(1, patience.poll_timeout_ms(kAnswerMax));
     lock_client* client = nullptr;
     const int error = lock_connect(&options, &client);
-    if (error == 0) return Client(client);
+    if (error == 0) {
+      client->client.withhold_exit();
+      return Client(client);
+    }
     if (const auto refused = refused_lease(options, error)) return base::error(*refused);
     const bool full = error == LOCK_ERROR_LIMIT && at_limit == AtLimit::wait && !at_once;
     // note() may ask the daemon, which replaces the library's advice.

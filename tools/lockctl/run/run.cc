@@ -109,6 +109,7 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, const Want
       failure.message += ". The minimum hold was already set; \"lockctl revoke\" ends it";
     return base::error(failure);
   }
+  if ((ran->lost || ran->died) && !ran->ending.remains) held.client->client.declare_job_ended();
   if (ran->timed_out && to_tell) {
     tell(options.name, "the command was terminated because it ran for longer than --max-time (" +
                            format_duration(*options.max_time) + ")");
