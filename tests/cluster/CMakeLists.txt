@@ -81,7 +81,7 @@ ringlock_pytest(leases leases_test.py -k "not full_length")
 ringlock_pytest(revoke revoke_test.py)
 ringlock_program(library_shell SOURCES library_shell.cc LINKS liblock Threads::Threads)
 ringlock_program(many_locks SOURCES many_locks.cc LINKS liblock libdlm)
-foreach(name fencer fencer_core group_demo group_faults group_members library_ranges library_recovery many_locks)
+foreach(name bank unattended fencer fencer_core group_demo group_faults group_members library_ranges library_recovery many_locks)
   ringlock_pytest(${name} ${name}_test.py -m "not long")
 endforeach()
 ringlock_pytest(doctor doctor_test.py -m "not long")
@@ -97,7 +97,8 @@ ringlock_pytest(consumers examples_test.py -k test_consumers ENVIRONMENT ${toolc
 add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/programs ${PROJECT_BINARY_DIR}/released)
 set_tests_properties(released_programs PROPERTIES FIXTURES_SETUP released SKIP_RETURN_CODE 77 PROCESSORS 2 TIMEOUT 7200)
 set_tests_properties(released released_update promise absences lockspaces leases revoke retention failures web
-  doctor format_hold group_faults group_members library_ranges long_load many_locks names passive planned_stop procedures waits
+  doctor format_hold group_faults group_members library_ranges long_load many_locks names passive planned_stop procedures
+  unattended waits
   PROPERTIES FIXTURES_REQUIRED released)
 
 # These tests run alone. Their daemons have short time-outs, and a lock that is lost without a fault is an error.
@@ -127,6 +128,6 @@ ringlock_script_test(demo_recovery tools/demos/demo_recovery.py)
 
 # The commands of the README and of the tutorials.
 ringlock_pytest(readme tutorials_test.py -k README)
-foreach(name locks barriers groups journal-recovery drop-ins)
+foreach(name locks barriers groups journal-recovery shared-file drop-ins)
   ringlock_pytest(tutorial_${name} tutorials_test.py -k ${name})
 endforeach()

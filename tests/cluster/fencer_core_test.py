@@ -9,21 +9,23 @@ import pytest
 
 import harness as h
 from ringlock_fencer.config import ConfigError, load_config
-from ringlock_fencer.entry import Device
+from ringlock_fencer.entry import Device, Machine
 from ringlock_fencer.fence_agent import AgentError, run_agent
 from ringlock_fencer.metadata import with_metadata
-from ringlock_fencer.policy import Failure, Policy
+from ringlock_fencer.policy import Failure, Policy, Target
 from ringlock_fencer.service import log
 
-CAUSES = ("lost", "stopped", "revoked", "evicted", "died", "cold_start", "of a later version")
-PRESENCES = ("absent", "present", "stopped", "unknown", None)
-LOST = Failure(id=7, cause="lost", harmless=False, presence="absent", node=3, node_name=None, agent=None, caller=None)
+ABSENT, PRESENT = Target(3, False), Target(3, True)
+LOST = Failure(id=7, cause="lost", harmless=False, presence="absent", node=3, node_name=None, agent=None, caller=None,
+               fencing_targets=(ABSENT,))
 DELAY = 5
 NODE = '[[node]]\nid = 1\nfence_agent = "/bin/true"\n'
 
 
 def lost(**changes):
-    return dataclasses.replace(LOST, **changes)
+    """Only the failure of an absent node keeps a target."""
+    is_absent = changes.keys() <= {"id", "node"}
+    return dataclasses.replace(LOST, **{"fencing_targets": (Target(changes.get("node", 3), False),) * is_absent} | changes)
 
 
 def first_due(policy, times, *failures):
@@ -39,10 +41,24 @@ def policy():
     return Policy({1, 2, 3}, DELAY)
 
 
-def test_only_the_unconfirmed_loss_of_an_absent_configured_node_causes_fencing():
-    kinds = itertools.product([7], CAUSES, (False, True), PRESENCES, (3, 4), [None], (None, "db7"), (None, "web"))
-    failures = itertools.starmap(Failure, kinds)
-    assert [failure for failure in failures if first_due(Policy({3}, DELAY), range(20), failure)] == [LOST]
+def test_only_a_configured_target_is_fenced_and_a_present_one_only_with_reboot_returned():
+    for node, present, reboots in itertools.product((3, 4), (False, True), (False, True)):
+        failure = lost(fencing_targets=(Target(node, present),))
+        assert (first_due(Policy({3}, DELAY, reboots), range(20), failure) is not None) == (node == 3 and present <= reboots)
+
+
+def test_a_node_that_returns_gets_the_whole_delay_before_a_reboot():
+    policy = Policy({3}, DELAY, reboot_returned=True)
+    assert first_due(policy, range(99), LOST) == DELAY
+    assert first_due(policy, range(6, 99), lost(fencing_targets=(PRESENT,))) == 6 + DELAY
+    assert policy.suspects(PRESENT) and not policy.suspects(ABSENT)
+
+
+@pytest.mark.parametrize("named, member, is_used", [
+    (None, None, True), (None, Machine("a", False), True), (None, Machine("b", True), False), (None, Machine(None, True), False),
+    ("a", Machine("a", True), True), ("a", Machine("b", False), False), ("a", Machine(None, True), False)])
+def test_an_entry_is_used_only_for_its_own_machine(named, member, is_used):
+    assert (Device("/bin/true", "off", {}, machine=named).mismatch(member) is None) == is_used
 
 
 @pytest.mark.parametrize("interrupt", [
@@ -67,7 +83,7 @@ def test_slow_answers_lengthen_the_delay_and_a_gap_restarts_it(policy):
 def test_a_retry_waits_without_holding_up_other_nodes(policy):
     policy.postpone(3, 20)
     assert first_due(policy, range(99), LOST, lost(id=8, node=2)) == DELAY
-    assert list(policy.due()) == [2]
+    assert list(policy.due()) == [Target(2, False)]
     assert first_due(policy, range(6, 99), LOST) == 20
 
 
@@ -85,8 +101,7 @@ def test_a_refusal_is_explained_once_for_each_machine(policy, failure, reason, c
 
 def test_in_random_histories_a_node_is_due_exactly_if_all_answers_during_the_delay_accuse_it(policy, seed):
     chance = random.Random(seed)
-    excuses = [{"harmless": True}, {"agent": "db7"}, {"caller": "web"}, {"node": 4},
-               *({"cause": cause} for cause in CAUSES[1:]), *({"presence": presence} for presence in PRESENCES[1:])]
+    excuses = [{"fencing_targets": targets} for targets in ((), (Target(4, False),), (PRESENT,))]
     failures, accusations, history, outcomes, now = {}, set(), [], set(), 0
     for _ in range(10_000):
         now += chance.randint(1, 8) / 4
@@ -111,7 +126,7 @@ def test_in_random_histories_a_node_is_due_exactly_if_all_answers_during_the_del
             expected &= accused
             if now - then >= DELAY:
                 break
-        assert set(policy.due()) == {failure.node for failure in expected}
+        assert set(policy.due()) == {failure.fencing_targets[0] for failure in expected}
         outcomes.add(len(policy.due()))
     assert outcomes >= {0, 1, 2}
 
@@ -137,7 +152,8 @@ def test_the_sample_is_valid_and_shows_the_defaults(load):
 
 @pytest.mark.parametrize("text, complaint", [
     ("", "no [[node]]"), ("node = [1]", "no [[node]]"), (NODE * 2, "entry 2: node 1 already"),
-    (f'monitor = "no"\n{NODE}', "true or false"),
+    (f'monitor = "no"\n{NODE}', "true or false"), (f"reboot_returned = 1\n{NODE}", "true or false"),
+    (f'{NODE}machine = "db1"', "machine must be"),
     (f"delay = 5\n{NODE}", "'delay' is unknown"), (f'{NODE}password = "hunter2"', "'password' is unknown"),
     *((f"delay_ms = {value}\n{NODE}", "delay_ms must be") for value in (0, -1, 10**9, "nan", '"5s"')),
     *((NODE.replace("1", value), "id must be") for value in ("0", "true", '"node1"')),

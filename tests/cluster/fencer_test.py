@@ -194,7 +194,7 @@ def test_a_device_that_calls_a_running_node_off_frees_nothing(rig, start_cluster
     assert ended.returncode == 69 and "although the node is running" in ended.stderr
     service = rig.start(cluster, 1)
     h.wait_until(lambda: fencers(cluster) == ([1], [(1, 3, "lying")]), "the service reports the device")
-    assert "called the running node off" in findings(cluster)
+    assert "false answer about the running node" in findings(cluster)
     crash_with_lock(rig, cluster, 3, "three")
     service.await_log("node 3 is not fenced, because its device reports")
     assert rig.check_agents(cluster, 1).returncode == 0 and retained(cluster).keys() == {"three"}

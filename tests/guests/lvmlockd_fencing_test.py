@@ -55,12 +55,27 @@ def first_block(guest, device, skip=0):
     return guest.do(f"dd if={device} bs=4096 skip={skip} count=1 iflag=direct status=none | tr -d '\\0'")
 
 
+def check_fast_reboot(victim, heir):
+    """Nobody fences the node, so only its own daemon can free the volume."""
+    victim.do(f"{ACTIVATE}; sync")
+    victim.cut_power()
+    victim.power_on()
+    heir.await_success("lockctl failures | grep -w fencing")
+    assert "locked by other host" in heir.do(f"! {ACTIVATE}")
+    victim.await_boot()
+    victim.do("systemctl start lockd; lockctl ready --wait 5m")
+    heir.await_success(ACTIVATE)
+    heir.do("lvchange --activate n vg1/data")
+    victim.do("systemctl start lvmlockd; vgchange --lockstart vg1")
+
+
 def test_the_volume_of_a_node_that_is_cut_off_stays_locked_until_the_node_is_powered_off(lab):
     h.require_programs("ipmi_sim", remedy="run tools/install-deps --guests")
     guests = *survivors, victim = lab.boot(3)
     heir = survivors[0]
     start_cluster(guests)
     start_lvm(guests)
+    check_fast_reboot(victim, heir)
     start_fencers(guests)
     for guest in survivors:
         lab.start_bmc(guest)

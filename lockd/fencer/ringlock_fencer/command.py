@@ -69,6 +69,11 @@ async def _check_agents(config: Config, verbose: bool) -> int:
     except lockctl.LockctlError as error:
         log(f"the power status is not compared with the members, and the agents get no nodename: {error}")
         members = {}
+    with contextlib.suppress(lockctl.LockctlError):
+        for node, machine in (await lockctl.list_failures()).machines.items():
+            if node in safe and (mismatch := safe[node].mismatch(machine)):
+                log(f"node {node}: the entry is disabled, because {mismatch}")
+                del safe[node]
     for node, device in safe.items():
         try:
             power = await read_power(node, members.get(node), device, config.timeout, verbose)

@@ -32,30 +32,29 @@ class Config:
     timeout: float
     retry: float
     monitor: bool
+    reboot_returned: bool
     devices: dict[int, Device]
 
 
 def load_config(path: str) -> Config:
     table = DEFAULT_TIMES | _read(path)
-    _check_keys(table, *DEFAULT_TIMES, "monitor", "node")
+    _check_keys(table, *DEFAULT_TIMES, "monitor", "reboot_returned", "node")
     delay, timeout, retry = (_integer(table, key, TIME_MS_MIN, TIME_MS_MAX) / 1000 for key in DEFAULT_TIMES)
-    monitor = table.get("monitor", False)
-    if not isinstance(monitor, bool):
-        raise ConfigError("monitor must be true or false")
+    monitor, reboot_returned = _boolean(table, "monitor"), _boolean(table, "reboot_returned")
     entries = table.get("node")
     if not isinstance(entries, list) or not entries or not all(isinstance(entry, dict) for entry in entries):
         raise ConfigError("there is no [[node]] entry; add one for each node")
     devices: dict[int, Device] = {}
     for position, entry in enumerate(entries, 1):
         try:
-            _check_keys(entry, "id", "fence_agent", "action", "options")
+            _check_keys(entry, "id", "machine", "fence_agent", "action", "options")
             node = _integer(entry, "id", 1, NODE_ID_MAX)
             if node in devices:
                 raise ConfigError(f"node {node} already has an entry; remove one of them")
-            devices[node] = _device(entry)
+            devices[node] = _device(entry, reboot_returned)
         except (ConfigError, AgentError) as error:
             raise ConfigError(f"[[node]] entry {position}: {error}") from None
-    return Config(delay, timeout, retry, monitor, devices)
+    return Config(delay, timeout, retry, monitor, reboot_returned, devices)
 
 
 def _read(path: str) -> dict[str, Any]:
@@ -89,7 +88,14 @@ def _integer(table: dict[str, Any], key: str, low: int, high: int) -> int:
     return value
 
 
-def _device(entry: dict[str, Any]) -> Device:
+def _boolean(table: dict[str, Any], key: str) -> bool:
+    value = table.get(key, False)
+    if not isinstance(value, bool):
+        raise ConfigError(f"{key} must be true or false")
+    return value
+
+
+def _device(entry: dict[str, Any], may_reboot: bool) -> Device:
     program, action = entry.get("fence_agent"), entry.get("action", "off")
     if not isinstance(program, str) or not os.path.isabs(program):
         raise ConfigError('fence_agent must be an absolute path, such as "/usr/sbin/fence_ipmilan"')
@@ -97,7 +103,10 @@ def _device(entry: dict[str, Any]) -> Device:
         raise ConfigError("fence_agent is not an executable file; install the agent, and give its path without arguments")
     if action not in ("off", "reboot"):
         raise ConfigError('action must be "off" or "reboot"')
-    return Device(program, action, _options(entry.get("options", {})))
+    machine = entry.get("machine")
+    if machine is not None and not (isinstance(machine, str) and re.fullmatch("[0-9a-f]{16}", machine)):
+        raise ConfigError('machine must be a string of 16 digits and letters, as "lockctl failures --json" shows it')
+    return Device(program, action, _options(entry.get("options", {})), machine=machine, may_reboot=may_reboot)
 
 
 def _options(table: object) -> dict[str, str]:

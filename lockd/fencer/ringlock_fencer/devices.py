@@ -13,6 +13,7 @@ from .fence_agent import AgentError, encode_options
 
 POWER_ON, POWER_OFF = 0, 2  # These are the exit codes of an agent's action "status".
 LIES = "its device reports that the power is off, although the node is running; correct the entry"
+IGNORED_REBOOT = "its device reported a reboot, but the node kept running; correct the entry, and restart the service"
 
 
 class Power(enum.Enum):
@@ -43,7 +44,7 @@ async def _is_on(device: Device, node_name: str | None, timeout: float, verbose:
     return code == POWER_ON
 
 
-async def _stays_present(node: int, before: lockctl.Member | None) -> bool:
+async def stays_present(node: int, before: lockctl.Member | None) -> bool:
     """A node that has just lost its power stays in the ring for less than a lease."""
     if before is None or before.incarnation is None:
         return False
@@ -57,4 +58,4 @@ async def read_power(node: int, member: lockctl.Member | None, device: Device, t
     """Raises AgentError if the agent cannot read the status. `member` is None if the daemon does not know the node."""
     if await _is_on(device, member.name if member else None, timeout, verbose):
         return Power.ON
-    return Power.FALSELY_OFF if await _stays_present(node, member) else Power.OFF
+    return Power.FALSELY_OFF if await stays_present(node, member) else Power.OFF

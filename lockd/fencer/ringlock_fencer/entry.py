@@ -26,6 +26,14 @@ class Metadata:
     needs_unfencing: bool
 
 
+@dataclass(frozen=True)
+class Machine:
+    """What the member set records about a node. `machine` is None if it has recorded none."""
+
+    machine: str | None
+    replaced: bool
+
+
 def normal_name(option: str) -> str:
     return option.replace("-", "_")
 
@@ -42,6 +50,8 @@ class Device:
     action: str
     options: dict[str, str] = field(repr=False)
     metadata: Metadata | None = None
+    machine: str | None = None
+    may_reboot: bool = False  # The service reboots returned nodes, whatever the action of the entry.
 
     def request(self, action: str, node_name: str | None) -> dict[str, str]:
         """Returns the agent's input. Checking, monitoring and fencing differ only in the action."""
@@ -57,9 +67,17 @@ class Device:
             return "its agent turns missing_as_off on, and reports success for a machine that it cannot find; use another agent"
         if any(value not in FALSE_VALUES for value in self._values("missing_as_off")):
             return "with missing_as_off its agent reports success for a machine that it cannot find; remove that option"
-        if self.action == "reboot" and "cycle" in (self._values("method") or [self._default("method")]):
-            return 'the method "cycle" does not check that the power was off; set method = "onoff", or action = "off"'
+        if (self.action == "reboot" or self.may_reboot) and "cycle" in (self._values("method") or [self._default("method")]):
+            return 'the method "cycle" does not check that the power was off; set method = "onoff", or do not reboot'
         return None
+
+    def mismatch(self, member: Machine | None) -> str | None:
+        """Returns why the entry may point to another machine than the member's [rule 12]."""
+        if member is None or (self.machine == member.machine if self.machine and member.machine else not member.replaced):
+            return None
+        if member.machine is None:
+            return "its id has been reused, and the cluster has not recorded the new machine yet"
+        return f'its id has changed machines; make sure that the entry reaches the new one, and set machine = "{member.machine}"'
 
     def unknown_options(self) -> list[str]:
         """Returns the options that the agent would ignore."""

@@ -11,7 +11,8 @@ from asyncio.subprocess import PIPE, Process
 from typing import Any, AsyncContextManager, AsyncIterator, Mapping
 
 from . import fence_agent
-from .policy import Failure
+from .entry import Machine
+from .policy import Failure, Target
 
 ANSWER_SECONDS = 30
 
@@ -21,13 +22,20 @@ class LockctlError(Exception):
 
 
 class LockBusy(Exception):
-    """Another service is fencing the node."""
+    """Another attempt is in the way."""
 
 
 @dataclasses.dataclass(frozen=True)
 class Member:
     name: str | None
     incarnation: str | None  # It names the daemon's current run, and is None while the node is absent.
+
+
+@dataclasses.dataclass(frozen=True)
+class Listing:
+    ticket: int
+    failures: list[Failure]
+    machines: dict[int, Machine]
 
 
 async def _spawn(*arguments: str) -> Process:
@@ -70,13 +78,18 @@ async def _answer(*arguments: str) -> AsyncIterator[Any]:
         raise LockctlError("the answer of lockctl is not understood; install the same version of both programs") from None
 
 
-async def list_failures() -> tuple[int, list[Failure]]:
-    """Returns a ticket and all failures. It raises LockctlError without a quorum."""
-    names = [field.name for field in dataclasses.fields(Failure)]
+def _failure(entry: Mapping[str, Any]) -> Failure:
+    fields = {field.name: entry[field.name] for field in dataclasses.fields(Failure)}
+    return Failure(**fields | {"fencing_targets": tuple(Target(one["node"], one["present"]) for one in entry["fencing_targets"])})
+
+
+async def list_failures() -> Listing:
+    """Raises LockctlError without a quorum."""
     async with _answer("failures") as answer:
         if not answer["quorate"]:
             raise LockctlError("there is no quorum")
-        return int(answer["ticket"]), [Failure(**{name: entry[name] for name in names}) for entry in answer["failures"]]
+        return Listing(int(answer["ticket"]), [_failure(entry) for entry in answer["failures"]],
+                       {one["node"]: Machine(one["machine"], one["replaced"]) for one in answer["machines"]})
 
 
 async def list_members() -> dict[int, Member]:
@@ -145,11 +158,15 @@ async def _locked(name: str, *options: str) -> AsyncIterator[Lock]:
         await lock.release()
 
 
-def fencing_lock(node: int, timeout: float) -> AsyncContextManager[Lock]:
-    """Holds the node's lock, or raises LockBusy or LockctlError. `timeout` is the agent's limit in seconds."""
-    # If this service hangs, lockctl frees the lock after the time for the agent, two queries and the confirmation.
-    limit = math.ceil(timeout) + 3 * ANSWER_SECONDS
-    return _locked(f"fence.{node}", "--try", "--label", "lockd-fencer", "--max-time", f"{limit}s")
+@contextlib.asynccontextmanager
+async def fencing_lock(target: Target, timeout: float) -> AsyncIterator[Lock]:
+    """Holds the node's lock, or raises LockBusy or LockctlError. `timeout` is the agent's limit in seconds. A reboot excludes
+    all other attempts [rule 11]."""
+    # If this service hangs, lockctl frees the locks after the time for the agent, the queries and the confirmation.
+    options = ("--try", "--label", "lockd-fencer", "--max-time", f"{math.ceil(timeout) + 5 * ANSWER_SECONDS}s")
+    async with (_locked("fence", *options, *([] if target.present else ["--shared"])),
+                _locked(f"fence.{target.node}", *options) as lock):
+        yield lock
 
 
 def report_lock(label: str) -> AsyncContextManager[Lock]:

@@ -1,4 +1,4 @@
-"""Decides which nodes to fence, and when. This module is pure: the caller passes in the failures and the time in seconds."""
+"""Decides when to fence the nodes that the daemon names. This module is pure: the caller passes in the failures and the time in seconds."""
 
 import shlex
 from dataclasses import dataclass
@@ -7,6 +7,16 @@ from typing import Collection, Iterable
 # Nothing is known about the time between two answers. Only this much of it counts, and a long gap restarts the delay.
 INTERVAL_SECONDS_MAX = 2.0
 GAP_SECONDS_MAX = 30.0
+
+CONFIRM = 'make sure that the holders in "lockctl failures" have stopped, and run "lockctl failures confirm ID"'
+
+
+@dataclass(frozen=True)
+class Target:
+    """A node that the daemon considers due for fencing, or for a reboot if it is present [rules 1, 11]."""
+
+    node: int
+    present: bool
 
 
 @dataclass(frozen=True)
@@ -22,6 +32,7 @@ class Failure:
     agent: str | None
     caller: str | None
     agent_instance: str | None = None
+    fencing_targets: tuple[Target, ...] = ()
 
     @property
     def is_unconfirmed_loss(self) -> bool:
@@ -29,14 +40,15 @@ class Failure:
 
 
 class Policy:
-    """It keeps at most one entry for each failure of the latest answer, and one for each configured node."""
+    """It keeps one entry for each target of each failure in the latest answer, and one for each configured node."""
 
-    def __init__(self, nodes: Collection[int], delay: float) -> None:
+    def __init__(self, nodes: Collection[int], delay: float, reboot_returned: bool = False) -> None:
         self._nodes = nodes
         self._delay = delay
+        self._reboot_returned = reboot_returned
         self._observed = 0.0
-        self._suspects: list[Failure] = []
-        self._absence: dict[int, float] = {}  # The key is a failure's id, so a later failure gets a delay of its own.
+        # A later failure gets a delay of its own, and so does a node that returns or leaves.
+        self._waited: dict[tuple[int, Target], float] = {}
         self._postponed: dict[int, float] = {}
         self._notices: set[str] = set()
         self.faults: dict[int, str] = {}  # The caller enters why a node's entry must not be used.
@@ -44,55 +56,65 @@ class Policy:
     def handle_failures(self, now: float, failures: Iterable[Failure]) -> list[str]:
         """Takes the answer of a daemon that has a quorum, and returns the notices that are new [rules 1, 2]."""
         elapsed, self._observed = now - self._observed, now
-        before = self._absence if elapsed < GAP_SECONDS_MAX else {}
-        losses = [(failure, self._refusal(failure)) for failure in failures if failure.is_unconfirmed_loss]
-        self._suspects = [failure for failure, refusal in losses if refusal is None]
-        self._absence = {failure.id: before[failure.id] + min(elapsed, INTERVAL_SECONDS_MAX) if failure.id in before else 0
-                         for failure in self._suspects}
-        known = self._notices
-        self._notices = {refusal or f"node {failure.node} is absent and has retained locks; it will be fenced unless it "
-                                    f"returns within {self._delay:g} s" for failure, refusal in losses}
+        before = self._waited if elapsed < GAP_SECONDS_MAX else {}
+        known, self._notices, self._waited = self._notices, set(), {}
+        for failure in failures:
+            if failure.is_unconfirmed_loss and not failure.fencing_targets:
+                self._notices.add(_why_no_target(failure))
+            for target in failure.fencing_targets:
+                refusal = self._refusal(target)
+                self._notices.add(refusal or self._announcement(target))
+                if refusal is None:
+                    key = (failure.id, target)
+                    self._waited[key] = before[key] + min(elapsed, INTERVAL_SECONDS_MAX) if key in before else 0
         return sorted(self._notices - known)
 
     def handle_outage(self) -> None:
         """The daemon has no quorum, or has not answered [rule 2]."""
-        self._suspects = []
-        self._absence = {}
+        self._waited = {}
 
-    def suspects(self, node: int) -> bool:
-        """Whether the latest answer still gives a reason to fence the node, whatever the delay."""
-        return any(failure.node == node for failure in self._suspects)
+    def suspects(self, target: Target) -> bool:
+        """Whether the latest answer still gives a reason for this attempt, whatever the delay."""
+        return any(one == target for _, one in self._waited)
 
     def postpone(self, node: int, until: float) -> None:
         self._postponed[node] = until
 
-    def due(self) -> dict[int, list[Failure]]:
-        """Returns the nodes to fence according to the latest answer, each with the failures that justify it."""
-        nodes: dict[int, list[Failure]] = {}
-        for failure in self._suspects:
-            if self._absence[failure.id] >= self._delay and self._observed >= self._postponed.get(failure.node, 0):
-                nodes.setdefault(failure.node, []).append(failure)
-        return nodes
+    def due(self) -> dict[Target, list[int]]:
+        """Returns the targets according to the latest answer, each with the ids of the failures that justify it."""
+        targets: dict[Target, list[int]] = {}
+        for (failure, target), waited in self._waited.items():
+            if waited >= self._delay and self._observed >= self._postponed.get(target.node, 0):
+                targets.setdefault(target, []).append(failure)
+        return targets
 
-    def _refusal(self, failure: Failure) -> str | None:
-        confirm = 'make sure that the holders in "lockctl failures" have stopped, and run "lockctl failures confirm ID"'
-        if failure.caller is not None:
-            return f"HTTP caller {failure.caller} is not fenced, because it belongs to no machine; {confirm}"
-        if failure.agent is not None:  # [rule 6]
-            agent = "/".join(filter(None, (failure.agent, failure.agent_instance)))
-            return (f"the machine of agent {agent} is not fenced, because the cluster cannot tell whether it is absent; "
-                    f"{_manual_fencing('--agent', agent)}")
-        refused = f"node {failure.node} is not fenced, because"
-        if failure.presence == "stopped":
-            return f"{refused} its daemon was stopped in an orderly way; {confirm}"
-        if failure.presence != "absent":
-            return f"{refused} it is not an absent member; {confirm}"
-        by_hand = _manual_fencing("--node", str(failure.node))
-        if failure.node not in self._nodes:
+    def _announcement(self, target: Target) -> str:
+        if target.present:
+            return f"node {target.node} has holders that may still run; it will be rebooted unless they stop within {self._delay:g} s"
+        return f"node {target.node} is absent and has retained locks; it will be fenced unless it returns within {self._delay:g} s"
+
+    def _refusal(self, target: Target) -> str | None:
+        refused = f"node {target.node} is not fenced, because"
+        by_hand = _manual_fencing("--node", str(target.node))
+        if target.present and not self._reboot_returned:
+            return f"{refused} it is not an absent member, and reboot_returned is off; {CONFIRM}"
+        if target.node not in self._nodes:
             return f"{refused} the configuration has no entry for it; {by_hand}"
-        if failure.node in self.faults:
-            return f"{refused} {self.faults[failure.node]}; to free its locks now, {by_hand}"
+        if target.node in self.faults:
+            return f"{refused} {self.faults[target.node]}; to free its locks now, {by_hand}"
         return None
+
+
+def _why_no_target(failure: Failure) -> str:
+    if failure.caller is not None:
+        return f"HTTP caller {failure.caller} is not fenced, because it belongs to no machine; {CONFIRM}"
+    if failure.agent is not None:  # [rule 6]
+        agent = "/".join(filter(None, (failure.agent, failure.agent_instance)))
+        return (f"the machine of agent {agent} is not fenced, because the cluster cannot tell whether it is absent; "
+                f"{_manual_fencing('--agent', agent)}")
+    reasons: dict[str | None, str] = {"stopped": "its daemon was stopped in an orderly way", "present": "it is not an absent member"}
+    reason = reasons.get(failure.presence, "the holder did not run on that member's machine")
+    return f"node {failure.node} is not fenced, because {reason}; if the locks stay retained, {CONFIRM}"
 
 
 def _manual_fencing(*machine: str) -> str:
