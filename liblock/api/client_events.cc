@@ -63,7 +63,7 @@ void Client::on(const GrantedAll& granted) {
 }
 
 void Client::on(const Failed& failed) {
-  if (!failed.advice.empty()) advice_ = failed.advice;
+  if (!failed.advice.empty() || failed.failure == Failure::deadlock) advice_ = failed.advice;
   deadlocks_.add(base::value(failed.request), failed.deadlock);
   const Waiter* waiter = waiter_of(base::value(failed.request));
   const std::size_t parts = waiter == nullptr ? 1 : waiter->outcomes.size();
@@ -81,7 +81,7 @@ void Client::on(const Converted& converted) {
 }
 
 void Client::on(const ConversionFailed& failed) {
-  if (!failed.advice.empty()) advice_ = failed.advice;
+  if (!failed.advice.empty() || failed.failure == Failure::deadlock) advice_ = failed.advice;
   deadlocks_.add(base::value(failed.lock.request), failed.deadlock);
   complete(failed.operation, {outcome_of(error_of(failed.failure), failed.lock)});
 }

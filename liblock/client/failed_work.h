@@ -36,14 +36,21 @@ class FailedWork {
     if (lock.lockspace == 0) return;
     Lockspace& lockspace = lockspaces_.at(lock.lockspace);
     ++lockspace.failure;
+    awaited_ += lockspace.held - lockspace.awaited;
     lockspace.awaited = lockspace.held;
   }
 
-  // Returns whether a failure still awaits other locks.
+  bool awaits_any() const { return awaited_ > 0; }
+
+  // Returns whether a failure still awaits other locks. For a lock that is not counted, the failure
+  // may be in any lockspace.
   bool remove(const Place& lock) {
-    if (lock.lockspace == 0) return false;
+    if (lock.lockspace == 0) return awaits_any();
     Lockspace& lockspace = lockspaces_.at(lock.lockspace);
-    if (lock.failure != lockspace.failure) --lockspace.awaited;
+    if (lock.failure != lockspace.failure) {
+      --lockspace.awaited;
+      --awaited_;
+    }
     const bool awaits_more = lockspace.awaited > 0;
     if (--lockspace.held == 0) lockspaces_.erase(lock.lockspace);
     return awaits_more;
@@ -57,6 +64,7 @@ class FailedWork {
   };
 
   std::unordered_map<std::uint32_t, Lockspace> lockspaces_;  // Each has a lock.
+  std::size_t awaited_ = 0;
 };
 
 }  // namespace liblock

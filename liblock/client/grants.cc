@@ -31,6 +31,12 @@ LockFlags Grants::erase(RequestId acquire) {
   return awaits_more && !MUTANT("client_omits_more") ? base::lock_flag::more : 0;
 }
 
+LockFlags Grants::flags_of_unseen_lock() const {
+  return failed_work_.awaits_any() && !MUTANT("withdrawal_completes_failure")
+             ? base::lock_flag::more
+             : 0;
+}
+
 void Grants::clear() {
   held_.clear();
   cached_.clear();

@@ -90,6 +90,9 @@ class Grants {
   // The work under this lock has failed [safety rule 126].
   void fail(const Grant& grant) { failed_work_.fail(grant.place); }
 
+  // The release of a lock that the program has never held must not complete a failure.
+  LockFlags flags_of_unseen_lock() const;
+
   void clear();
   std::size_t size() const { return held_.size() + cached_.size(); }
 

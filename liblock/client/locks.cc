@@ -290,6 +290,7 @@ void Locks::on_outcome(const protocol::Reply& reply, CancelCommand& command) {
 // ---- Grants ----
 
 void Locks::give_back(const protocol::Reply& granted, LockFlags flags) {
+  flags |= grants_.flags_of_unseen_lock();
   common_.requests.add(ReleaseCommand{{granted.request, granted.token, flags, {}}, false, false});
   common_.to_send = true;
 }
@@ -297,7 +298,8 @@ void Locks::give_back(const protocol::Reply& granted, LockFlags flags) {
 // The program has not repaired anything under an adoption that it has not seen [safety rule 105].
 LockFlags Locks::flags_to_withdraw(RequestId waiting) {
   const auto* acquire = common_.requests.find<AcquireCommand>(waiting);
-  return base::lock_flag::force | (acquire != nullptr && acquire->adopts ? kUnusedAdoption : 0);
+  return base::lock_flag::force | grants_.flags_of_unseen_lock() |
+         (acquire != nullptr && acquire->adopts ? kUnusedAdoption : 0);
 }
 
 // Nobody wants it any more. It is released by force, whether it waits or is granted by then, and

@@ -19,8 +19,8 @@ constexpr std::chrono::milliseconds kSilenceOfOutage{250};
 
 std::string advice_for(int error, lock_client* client) {
   std::array<char, 1024> text{};
-  for (const int explained : {LOCK_ERROR_INVALID, LOCK_ERROR_LIMIT, LOCK_ERROR_PERMISSION,
-                              LOCK_ERROR_VERSION, LOCK_ERROR_NO_DAEMON}) {
+  for (const int explained : {LOCK_ERROR_DEADLOCK, LOCK_ERROR_INVALID, LOCK_ERROR_LIMIT,
+                              LOCK_ERROR_PERMISSION, LOCK_ERROR_VERSION, LOCK_ERROR_NO_DAEMON}) {
     if (error == explained) lock_advice(client, text.data(), text.size());
   }
   return text.data();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -30,9 +31,39 @@ bool RecoveryRules::covers(const ConfirmFencing& confirm, const Session& session
 }
 
 void RecoveryRules::end_wait_of_failure(SessionId id, Effects& effects) {
+  const Failure& failure = *failures_.find(id);
+  const Session* holder = sessions_.find(failure.holder);
+  if (failure.gathers && holder != nullptr && !holder->ended() &&
+      !MUTANT("failure_hides_deadlock")) {
+    end_waits_that_delay(failure);
+    sessions_.restart_wait_of_failure(id, holder->lease_state.length);
+    effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::extended});
+    return;
+  }
   sessions_.end_wait_of_failure(id);
   effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::waited});
   advance_failure(id, false, effects);
+}
+
+// The failure waits for its holder's other locks. If their owners wait too, they may be in a cycle
+// with it, which the search for deadlocks cannot see [safety rule 126].
+void RecoveryRules::end_waits_that_delay(const Failure& failure) {
+  const auto locks = locks_.locks_of(failure.holder, state_.limits().purge_step);
+  work_.hold_search += locks.size();
+  std::set<dlm::Owner> awaited;
+  for (const dlm::LockView& lock : locks) {
+    if (lock.granted && base::text_of(lock.on.lockspace) == failure.lockspace)
+      awaited.insert(lock.owner);
+  }
+  awaited.erase(dlm::Owner{});
+  for (const dlm::LockView& lock : locks) {
+    if (!lock.waiting || !awaited.contains(lock.owner) ||
+        (lock.flags & base::lock_flag::no_deadlock_wait) != 0)
+      continue;
+    // The wait may have ended with an earlier one.
+    if (const auto now = locks_.find(lock.lock); now && now->waiting)
+      locks_.cancel(lock.lock, dlm::Status::deadlock, changes_);
+  }
 }
 
 void RecoveryRules::declare_harmless(const Step& step, SessionId by, SessionId id,
@@ -61,7 +92,7 @@ void RecoveryRules::follow_release(SessionId holder, const std::string& lockspac
   if (!id) return;
   Failure failure = *failures_.find(*id);
   if ((flags & base::lock_flag::more) != 0 && !MUTANT("retention_ignores_more")) {
-    failure.gathers = true;
+    failure.gathers |= (flags & (base::lock_flag::lost | base::lock_flag::aborted)) != 0;
     failures_.put(*id, failure);
   } else if (failure.gathers || (flags & base::lock_flag::aborted) != 0) {
     complete_failure(*id, effects);

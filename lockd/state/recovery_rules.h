@@ -57,6 +57,7 @@ class RecoveryRules : private StateContext {
   bool account_for(const Step& step, SessionId by, SessionId cold, base::NodeId node,
                    FailureChanged::Kind proof);
   void declare_harmless(const Step& step, SessionId by, SessionId id, FailureChanged::Kind proof);
+  void end_waits_that_delay(const Failure& failure);
   void advance_failure(SessionId id, bool harmless, Effects& effects);
   void complete_failure(SessionId id, Effects& effects);
   void end_failure_if_done(SessionId id, Effects& effects);

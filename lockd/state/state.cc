@@ -320,8 +320,11 @@ void State::on(const Step& step, const Close& close) {
 void State::on(const Step& step, const Expire& expire) {
   const Session* session = sessions_.find(expire.mark.session);
   if (!session || !hits(expire.mark, *session)) return;
-  if (session->failed())
-    return Rules(*this).recovery().end_wait_of_failure(session->id, step.effects);
+  if (session->failed()) {
+    Rules(*this).recovery().end_wait_of_failure(session->id, step.effects);
+    if (!changes_.empty()) settle(0, step.effects);
+    return;
+  }
   Rules(*this).retention().note_expiry(*session);
   end_session(*session, SessionEnded::Reason::expired,
               Rules(*this).node_returns().ending_at_expiry(*session), step.effects);

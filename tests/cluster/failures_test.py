@@ -303,6 +303,7 @@ def test_an_ordinary_user_can_only_look(node: ScriptCluster, start_job: StartJob
     fails(node.lockctl(1, "lockspace", "retain", "other", user=65534), BUSY, "only root")
 
 
+@pytest.mark.timed
 def test_the_option_for_exceptions_is_exported_and_never_removed_silently(node: ScriptCluster) -> None:
     assert "--dead-writers" in node.lockctl(1, "lockspace", "retain", "default", "--exceptions").stderr
     retain(node, "--dead-writers", "--repair", "--exceptions")
@@ -310,7 +311,8 @@ def test_the_option_for_exceptions_is_exported_and_never_removed_silently(node: 
     said = says(node, "lockspace", "retain", "default", "--dead-writers")
     assert re.findall(r"removes its option (--\w+)", said) == ["--repair", "--exceptions"]
     node.answer(1, "restore", path)
-    node.restart_with({})
+    node.stop(1)
+    node.start(1)
     assert [mark["exceptions"] for mark in node.answer(1, "failures")["lockspaces"]] == [True]
 
 
@@ -323,9 +325,9 @@ def test_a_restore_adds_marks_and_weakens_none(node: ScriptCluster) -> None:
     says(node, "lockspace", "retain", "other", "--off")
     assert completions(node, "lockspace", "retain") == ["default"]
     assert [node.answer(1, "restore", path)["changed"] for _ in range(2)] == [True, False]
+    rest = {"repair": True, "exceptions": False, "trust_exits": False, "members_only": False, "in_effect": True}
     assert node.answer(1, "failures")["lockspaces"] == [
-        {"name": "default", "dead_writers": True, "repair": True, "exceptions": False, "in_effect": True},
-        {"name": "other", "dead_writers": False, "repair": True, "exceptions": False, "in_effect": True}]
+        {"name": "default", "dead_writers": True, **rest}, {"name": "other", "dead_writers": False, **rest}]
 
 
 # ---- Ranges ----

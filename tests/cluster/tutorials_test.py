@@ -15,7 +15,8 @@ import pytest
 from harness import BUILD, DEADLINE, ROOT
 
 PAGES = {"README": "README.md",
-         **{name: f"docs/tutorials/{name}.md" for name in ("locks", "barriers", "groups", "journal-recovery", "drop-ins")}}
+         **{name: f"docs/tutorials/{name}.md"
+            for name in ("locks", "barriers", "groups", "journal-recovery", "shared-file", "drop-ins")}}
 
 PROMPT = "the shell is ready"
 # Asks and changes nothing: asked again until the answer is right, as a person would.

@@ -172,7 +172,7 @@ def test_an_exit_counts_only_when_the_last_process_is_gone(rig, site, survivor):
 
 def test_a_fast_reboot_needs_no_person_and_no_option(rig, site):
     mark(site)
-    job = run(rig, site, 3, h.released("734578d", "lockctl"))
+    job = run(rig, site, 3, h.released("734578d").lockctl)
     outage(site, 3)
     job.wait(h.DEADLINE)
     site.reboot(3)
@@ -189,7 +189,7 @@ def test_a_restart_of_all_daemons_waits_for_a_holder_that_has_lost_its_lock(rig,
     site.start(1, 2, 3)
     waiting = {"awaited_nodes": [3]} if how == signal.SIGKILL else {"cause": "lost"}
     await_failure(site, stage="fencing", **waiting)
-    assert site.lockctl(1, "run", "a", "--lockspace", "disks", "--try", "--", "true").returncode == 75
+    assert "waiting for recovery" in site.lockctl(1, "run", "a", "--lockspace", "disks", "--try", "--", "true").stderr
     holder.stop(signal.SIGKILL)
     await_free(site)
 
@@ -266,7 +266,7 @@ def test_doctor_checks_what_the_recipe_needs(rig, site):
     mark(site, *RECIPE)
     hold(rig, site, 1).stop(signal.SIGKILL)
     assert findings() == ""
-    run(rig, site, 2, h.released("734578d", "lockctl"))
+    run(rig, site, 2, h.released("734578d").lockctl)
     site.stop(3)
     site.identity(3, "machine").write_text("")
     site.start(3)

@@ -124,7 +124,7 @@ class Client {
   bool is_repairing() const;
 
   // These do what liblock/api/note_files.h does.
-  void take_notes();
+  bool take_notes();  // It returns false if one has come too late.
   void write_notes();
 
   // The work of all its sessions ends, everywhere or where an exit ends it.
@@ -226,7 +226,8 @@ class Client {
     bool granted = false;
     bool abandoned = false;  // It was released while it waited.
     bool releasing = false;
-    bool blocked = false;  // Somebody waits for it.
+    bool delays_repair = false;  // It was held when other work was aborted.
+    bool blocked = false;        // Somebody waits for it.
     base::Token token{};
     std::optional<base::RequestId> conversion;
     std::uint64_t number = 0;  // What it read in the value block.

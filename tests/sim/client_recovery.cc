@@ -112,10 +112,16 @@ void Client::confirm_fencing(Duration now, const liblock::operations::ConfirmFen
   if (const auto operation = wire_.confirm_fencing(clock_now(now), fencing)) operates(*operation);
 }
 
-void Client::take_notes() {
+bool Client::take_notes() {
+  bool has_all = true;
   for (auto& [name, file] : std::exchange(passed_notes, {})) {
-    if (wire_.take_note(name)) notes_[name] = std::move(file);
+    if (wire_.take_note(name)) {
+      notes_[name] = std::move(file);
+    } else {
+      has_all = false;
+    }
   }
+  return has_all;
 }
 
 void Client::write_notes() {

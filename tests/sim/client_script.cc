@@ -142,7 +142,7 @@ bool Client::keeps(Duration now, Request& request) {
   if (ignores_revocation_ || (works_on && !winding_down_)) return true;
   if (request.role == Role::transaction) return is_of_transaction(request);
   if (request.role == Role::cached && request.mode != dlm::Mode::nl) {
-    return !request.blocked && !letting_go_;
+    return !request.blocked && !letting_go_ && !request.delays_repair;
   }
   if (winding_down_ || !random_.chance(1, traffic_.brief ? 16 : 2)) return false;
   request.act_at = now + random_.between(milliseconds(1), milliseconds(200));
@@ -221,6 +221,9 @@ void Client::release(Duration now, base::RequestId id) {
   // Lost by now: that is the next event.
   if (!wire_.release(clock_now(now), id, flags, value)) return;
   if ((flags & (lost | aborted)) != 0) abandoned_work_at = now;
+  if ((flags & aborted) != 0) {
+    for (auto& [other, request] : requests_) request.delays_repair |= request.granted;
+  }
   own.conversion.reset();
   own.releasing = true;
   checker_.client_releases(now, name_of(id), flags, value);

@@ -73,14 +73,14 @@ void World::to_client(const Occurrence& occurrence) {
   switch (occurrence.what) {
     case Happening::daemon_bytes:
       if (client.connection != occurrence.number) return;
-      client.take_notes();
+      if (!client.take_notes()) hardware_[client.machine()].may_need_reboot = true;
       client.wire().handle_bytes(now, occurrence.bytes);
       break;
     case Happening::daemon_gone:
       if (client.connection != occurrence.number) return;
       client.connection.reset();
       client.wire().handle_disconnected(now);
-      client.passed_notes.clear();
+      drop_passed_notes(client);
       break;
     case Happening::client_timer:
       if (client.timer_number != occurrence.number) return;

@@ -542,6 +542,7 @@ class LockChecker::Impl {
   std::map<SessionId, SessionId> holders_of_failures_;
   std::set<SessionId> failures_;  // These have had locks or requests since the last cold start.
   std::set<SessionId> cold_starts_without_fencing_;
+  std::map<SessionId, std::string> lockspaces_of_cold_starts_;
 
   std::map<std::uint64_t, Epoch> epochs_;
   std::map<Processor, Replica> replicas_;

@@ -140,10 +140,14 @@ void LockChecker::Impl::follow_uses(const Applied& applied) {
   const std::optional<OrderedStatement>& statement = applied.retention.statement;
   for (const auto& [lockspace, failure] : applied.retention.closed) {
     if (applied.format < kFormatOfWholeFailures) cold_starts_without_fencing_.insert(failure);
-    if (!statement || statement->failure != failure || statement->repaired) continue;
+    lockspaces_of_cold_starts_[failure] = lockspace;
+  }
+  if (statement && !statement->repaired &&
+      lockspaces_of_cold_starts_.contains(statement->failure)) {
     for (auto& [name, use] : uses_) {
-      const bool is_older = base::value(locks_.at(name).token) < base::value(failure);
-      if (is_older && mark_of(name)->name == lockspace) use.harmless = true;
+      const bool is_older = base::value(locks_.at(name).token) < base::value(statement->failure);
+      if (is_older && mark_of(name)->name == lockspaces_of_cold_starts_.at(statement->failure))
+        use.harmless = true;
     }
   }
   if (!statement && !applied.drops_orphans) return;

@@ -256,6 +256,16 @@ bool World::format_rises() const {
   });
 }
 
+// Like a new format, this takes one more change of the member set.
+bool World::records_machines() const {
+  return with_daemons() && std::ranges::any_of(resting(), [&](std::size_t i) {
+           const lockd::State& table = *machines_[i]->daemon().replica().table();
+           const auto machine = table.machines().of(node_id(i));
+           return !table.retaining().empty() && table.has(lockd::feature::machines) &&
+                  (machine.announced.machine == 0 || machine.announced.machine != machine.recorded);
+         });
+}
+
 // After everything has healed: all machines become members again, with the votes that they began
 // with. One step at a time.
 void World::put_members_right() {

@@ -186,8 +186,14 @@ void World::fence_target(const lockd::State& table,
   // A node that has just failed can still count as present.
   if (target.is_present && options_.recovery.is_orderly && !hardware_[node].may_need_reboot &&
       whole()) {
-    violations_.push_back({"NEED", "node " + base::to_string(target.node) +
-                                       " is rebooted, although all its holders have stopped"});
+    std::string notes;
+    for (const auto& [name, file] : machines_[node]->notes->folder.value_or(NoteFiles::Folder{})) {
+      notes += " " + std::to_string(base::value(name.session)) + "/" + name.lockspace + "=" +
+               std::to_string(static_cast<int>(file->state));
+    }
+    violations_.push_back(
+        {"NEED", "node " + base::to_string(target.node) +
+                     " is rebooted, although all its holders have stopped; notes:" + notes});
   }
   next_fencing_at_ = now_ + options_.lease;
   fencings_.push_back({target.node, "", table.next_token()});

@@ -76,7 +76,7 @@ void World::fence() {
   if (!listing.quorate || client_is_behind_) return;
   std::vector<liblock::operations::ConfirmFencing> victims;
   for (const liblock::protocol::FailureInfo& failure : listing.failures) {
-    if (failure.harmless) continue;
+    if (failure.harmless || failure.cause == base::FailureCause::cold_start) continue;
     victims.push_back({failure.node, "", listing.ticket});
     if (base::is_agent_name(failure.agent)) victims.push_back({{}, failure.agent, listing.ticket});
   }

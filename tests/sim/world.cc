@@ -678,7 +678,8 @@ void World::look() {
                                         : std::nullopt);
   // The fencing service may still reboot a node.
   if (options_.recovery.is_on) return;
-  if (undisturbed_ || partition_lasts_ || whole_for_ == 0 || !members_right_ || format_rises())
+  if (undisturbed_ || partition_lasts_ || whole_for_ == 0 || !members_right_ || format_rises() ||
+      records_machines())
     return;
   // Who has not found a daemon yet may still lose its locks, and so does a client that says no more
   // after nonsense.

@@ -156,6 +156,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void raise_tokens();
   void put_members_right();
   bool format_rises() const;
+  bool records_machines() const;
   void change_disk(std::size_t node);
   bool may_lose_disk(std::size_t node) const;
   std::optional<std::size_t> where_members_can_change();

@@ -138,6 +138,19 @@ TEST_CASE("after an abort, releases say that more follow until its lockspace's l
   CHECK_FALSE(wire.close_says_lost());
 }
 
+TEST_CASE("a withdrawn request does not complete a failure") {
+  using namespace base::lock_flag;
+  LosingWire wire;
+  const RequestId journal = wire.hold("journal", 1);
+  const RequestId block = wire.hold("block", 2);
+  const RequestId waiting = wire.request(false);
+  wire.reply(waiting, Answer::queued);
+  REQUIRE(wire.machine.release(wire.now, block, aborted, {}));
+  REQUIRE(wire.machine.release(wire.now, waiting, force, {}));
+  REQUIRE(wire.machine.release(wire.now, journal, 0, {}));
+  CHECK(flags_of_releases(wire) == std::vector<base::LockFlags>{aborted | more, force | more, 0});
+}
+
 TEST_CASE("a close that overtakes an aborted release says that locks are lost") {
   LosingWire wire;
   std::vector<RequestId> locks;

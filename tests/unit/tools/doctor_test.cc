@@ -199,7 +199,7 @@ TEST_CASE("an export keeps every byte, and a damaged one is refused") {
   const auto error_with = [&](const std::string& old, const std::string& other) {
     return settings_in(std::string(file).replace(file.find(old), old.size(), other)).error();
   };
-  CHECK(has(error_with("export\": 1", "export\": 3"), "newer version"));
+  CHECK(has(error_with("export\": 1", "export\": 4"), "newer version"));
   CHECK(has(error_with("1000", "-1"), "id must be a whole number"));
   CHECK(has(error_with("512", "16385"), "up to 16384"));
   CHECK(has(error_with("\"read\"", "\"write\""), "what cannot be \"write\""));

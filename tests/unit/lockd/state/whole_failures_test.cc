@@ -113,6 +113,26 @@ TEST_CASE_FIXTURE(AbortRig,
   CHECK(lock_range(holder, {19, 30}).status == Status::queued);
 }
 
+TEST_CASE_FIXTURE(AbortRig, "an owner that delays a repair for a whole lease stops waiting") {
+  const auto as_owner = [&](std::uint64_t owner, const char* name) {
+    liblock::operations::Acquire request{"disk", name, Mode::ex};
+    request.owner = dlm::Owner{owner};
+    return ask(holder, request);
+  };
+  const Reply journal = as_owner(1, "journal");
+  const Reply block = as_owner(2, "block");
+  REQUIRE(as_owner(1, "block").status == Status::queued);
+  REQUIRE(as_owner(3, "block").status == Status::queued);
+  unlock(holder, block, kAborted | kMore);
+  CHECK(state.locks().waiters() == 2);
+  let_time_pass();
+  CHECK(state.locks().waiters() == 1);
+  unlock(holder, journal, kAborted);
+  let_time_pass();
+  CHECK(locks_of_only_failure() == 2);
+  CHECK(stage() == Stage::repair);
+}
+
 TEST_CASE_FIXTURE(AbortRig, "a recovery request passes waiters, but no lock [safety rule 128]") {
   lock_range(holder, {100, 200});
   close(holder, Close::Cause::exited);
