@@ -62,7 +62,7 @@ TEST_CASE("enlarged windows shrink before a slow link makes the token time out")
   REQUIRE(windows.personal() == 8 * config.personal_window);
 
   SUBCASE("after one long rotation") {
-    windows.after_visit(2 * config.personal_window, 0, config.token_timeout * 2 / 3);
+    windows.after_visit(std::uint64_t{2} * config.personal_window, 0, config.token_timeout * 2 / 3);
   }
   SUBCASE("in the ring that follows a lost token") {
     windows.begin_ring();
