@@ -23,16 +23,14 @@ void keep_until_exit(Descriptor& file) {
   static std::mutex mutex;
   static std::list<Descriptor>* kept = nullptr;
   const std::unique_lock lock(mutex, std::try_to_lock);
+  if (!lock.owns_lock()) return file.leak();
   try {
-    if (lock.owns_lock()) {
-      if (kept == nullptr) kept = new std::list<Descriptor>;
-      kept->remove_if(is_removed);
-      kept->push_back(std::move(file));
-    }
+    if (kept == nullptr) kept = new std::list<Descriptor>;
+    kept->remove_if(is_removed);
+    kept->push_back(std::move(file));
   } catch (const std::bad_alloc&) {
-    return file.leak();
+    file.leak();
   }
-  file.leak();
 }
 
 }  // namespace

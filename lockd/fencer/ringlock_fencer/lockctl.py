@@ -80,7 +80,8 @@ async def _answer(*arguments: str) -> AsyncIterator[Any]:
 
 def _failure(entry: Mapping[str, Any]) -> Failure:
     fields = {field.name: entry[field.name] for field in dataclasses.fields(Failure)}
-    return Failure(**fields | {"fencing_targets": tuple(Target(one["node"], one["present"]) for one in entry["fencing_targets"])})
+    fields["fencing_targets"] = tuple(Target(one["node"], one["present"]) for one in entry["fencing_targets"])
+    return Failure(**fields)
 
 
 async def list_failures() -> Listing:

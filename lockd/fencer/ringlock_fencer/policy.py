@@ -1,4 +1,6 @@
-"""Decides when to fence the nodes that the daemon names. This module is pure: the caller passes in the failures and the time in seconds."""
+"""Decides when to fence the nodes that the daemon names.
+
+This module is pure: the caller passes in the failures and the time in seconds."""
 
 import shlex
 from dataclasses import dataclass
@@ -89,9 +91,10 @@ class Policy:
         return targets
 
     def _announcement(self, target: Target) -> str:
+        delay = f"{self._delay:g} s"
         if target.present:
-            return f"node {target.node} has holders that may still run; it will be rebooted unless they stop within {self._delay:g} s"
-        return f"node {target.node} is absent and has retained locks; it will be fenced unless it returns within {self._delay:g} s"
+            return f"node {target.node} has holders that may still run; it will be rebooted unless they stop within {delay}"
+        return f"node {target.node} is absent and has retained locks; it will be fenced unless it returns within {delay}"
 
     def _refusal(self, target: Target) -> str | None:
         refused = f"node {target.node} is not fenced, because"
@@ -112,7 +115,8 @@ def _why_no_target(failure: Failure) -> str:
         agent = "/".join(filter(None, (failure.agent, failure.agent_instance)))
         return (f"the machine of agent {agent} is not fenced, because the cluster cannot tell whether it is absent; "
                 f"{_manual_fencing('--agent', agent)}")
-    reasons: dict[str | None, str] = {"stopped": "its daemon was stopped in an orderly way", "present": "it is not an absent member"}
+    reasons: dict[str | None, str] = {"stopped": "its daemon was stopped in an orderly way",
+                                      "present": "it is not an absent member"}
     reason = reasons.get(failure.presence, "the holder did not run on that member's machine")
     return f"node {failure.node} is not fenced, because {reason}; if the locks stay retained, {CONFIRM}"
 
