@@ -312,7 +312,8 @@ def test_the_option_for_exceptions_is_exported_and_never_removed_silently(node: 
     assert re.findall(r"removes its option (--\w+)", said) == ["--repair", "--exceptions"]
     node.answer(1, "restore", path)
     node.stop(1)
-    node.start(1)
+    node.spawn(1)  # The cold start closes the lockspace.
+    node.daemons[1].wait_until(lambda: (node.ask(1, "failures") or {}).get("failures"), "the cold start is listed")
     assert [mark["exceptions"] for mark in node.answer(1, "failures")["lockspaces"]] == [True]
 
 

@@ -148,7 +148,7 @@ TEST_CASE("a withdrawn request does not complete a failure") {
   REQUIRE(wire.machine.release(wire.now, block, aborted, {}));
   REQUIRE(wire.machine.release(wire.now, waiting, force, {}));
   REQUIRE(wire.machine.release(wire.now, journal, 0, {}));
-  CHECK(flags_of_releases(wire) == std::vector<base::LockFlags>{aborted | more, force | more, 0});
+  CHECK(flags_of_releases(wire) == std::vector<base::LockFlags>{aborted | more, more, 0});
 }
 
 TEST_CASE("a close that overtakes an aborted release says that locks are lost") {

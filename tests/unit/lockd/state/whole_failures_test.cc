@@ -108,6 +108,7 @@ TEST_CASE_FIXTURE(AbortRig,
   let_time_pass();
   CHECK(stage() == Stage::lease);
   unlock(holder, journal);
+  let_time_pass();
   CHECK(stage() == Stage::repair);
   CHECK(is_free("journal"));
   CHECK(lock_range(holder, {19, 30}).status == Status::queued);
