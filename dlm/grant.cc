@@ -138,7 +138,9 @@ void Table::grant(Slot slot, Mode mode, const Range& range, RequestId request, G
   if (store_.is_ranged(resource) || !range.whole()) {
     RangeScan(*this, resource).before_grant(slot, mode, range);
   }
+  const bool ends_passing = !range.whole() && has_absent_front(resource);  // See enqueue().
   store_.grant(slot, mode, base::value(token), second_, range);
+  if (ends_passing && !MUTANT("range_strands_passed_waiter")) postpone(resource);
 
   Effect granted{
       Effect::Kind::granted, Status::ok, mode, notes, store_.name_of(lock), request, token,
@@ -173,7 +175,11 @@ void Table::enqueue(WaitRecord wait, const Range& range, const std::optional<Val
   wait.place = static_cast<std::int64_t>(base::value(draw_token()));
   const bool at_head = store_.locks()[wait.lock].has(head_of_queue) && !MUTANT("dlm_head_at_tail");
   if (at_head) wait.place = -wait.place;
+  // No request is passed on a resource with ranges, so the first range can make the front due.
+  const Slot resource = store_.locks()[wait.lock].resource;
+  const bool ends_passing = !range.whole() && has_absent_front(resource);
   store_.enqueue(wait, value, second_, range);
+  if (ends_passing && !MUTANT("range_strands_passed_waiter")) postpone(resource);
 }
 
 // After something has gone: grants what can go now, and lets the holders know of what can not.

@@ -80,6 +80,25 @@ TEST_CASE("an absent reader does not join other readers ahead of a living writer
   CHECK(queue.holds(queue.absent));
 }
 
+TEST_CASE("a request that was passed gets its turn when the resource gets a range") {
+  Queue queue(Mode::pr);
+  queue.acquire(queue.holder, "a", Mode::pr);
+  queue.acquire(queue.living, "a");
+  queue.leave();
+  queue.release(queue.holder, queue.held);
+  liblock::operations::Acquire request{"default", "a", Mode::pr};
+  request.range = {0, 9};
+  SUBCASE("that waits") {}
+  SUBCASE("that is granted at once") {
+    request.flags = base::lock_flag::no_order;
+  }
+  queue.apply(kOne, SessionCommand<liblock::operations::Acquire>{
+                        {queue.living.request(queue.living.next++)}, request});
+  REQUIRE(queue.reload());
+  queue.come_back();
+  CHECK(queue.holds(queue.absent));
+}
+
 TEST_CASE("a waiter keeps its turn unless its node has left a running cluster of format 13") {
   const auto first_is_granted = [](Format format, bool is_restart, bool is_back) {
     Queue queue(Mode::ex, format);
