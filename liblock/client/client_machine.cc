@@ -330,7 +330,7 @@ void ClientMachine::report_loss(Instant now) {
 
 bool ClientMachine::take_note(const base::NoteName& name) {
   if (common_.closing || session_.id() != name.session) return false;
-  common_.notes.add(name, !grants_.cached().empty());
+  common_.notes.add(name);
   return true;
 }
 

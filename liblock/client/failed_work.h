@@ -14,14 +14,14 @@ namespace liblock {
 
 class FailedWork {
  public:
-  // What a lock remembers. A lock that is not counted, such as a cached one, has the default.
+  // Each lock remembers this, even a cached one: its lockspace can be marked while it is held.
   struct Place {
     std::uint32_t lockspace = 0;  // Two names with the same hash only delay each other's repair.
     std::uint32_t failure = 0;    // The lockspace's latest failure at the time of the grant.
   };
 
   static std::uint32_t key_of(std::string_view name) {
-    return static_cast<std::uint32_t>(base::hash_bytes(0, base::bytes_of(name))) | 1;
+    return static_cast<std::uint32_t>(base::hash_bytes(0, base::bytes_of(name)));
   }
 
   Place add(std::string_view name) {
@@ -33,7 +33,6 @@ class FailedWork {
 
   // All locks that are held in this lockspace now belong to the failure.
   void fail(const Place& lock) {
-    if (lock.lockspace == 0) return;
     Lockspace& lockspace = lockspaces_.at(lock.lockspace);
     ++lockspace.failure;
     awaited_ += lockspace.held - lockspace.awaited;
@@ -42,17 +41,15 @@ class FailedWork {
 
   bool awaits_any() const { return awaited_ > 0; }
 
-  // Returns whether a failure still awaits other locks. For a lock that is not counted, the failure
-  // may be in any lockspace.
+  // Returns whether a failure still awaits other locks.
   bool remove(const Place& lock) {
-    if (lock.lockspace == 0) return awaits_any();
     Lockspace& lockspace = lockspaces_.at(lock.lockspace);
     if (lock.failure != lockspace.failure) {
       --lockspace.awaited;
       --awaited_;
     }
     const bool awaits_more = lockspace.awaited > 0;
-    if (--lockspace.held == 0) lockspaces_.erase(lock.lockspace);
+    if (--lockspace.held == 0 && lockspaces_.size() > 1) lockspaces_.erase(lock.lockspace);
     return awaits_more;
   }
 
@@ -63,7 +60,8 @@ class FailedWork {
     std::uint32_t failure = 0;
   };
 
-  std::unordered_map<std::uint32_t, Lockspace> lockspaces_;  // Each has a lock.
+  // At most one entry has no lock. It saves an allocation in each cycle of a single lock.
+  std::unordered_map<std::uint32_t, Lockspace> lockspaces_;
   std::size_t awaited_ = 0;
 };
 

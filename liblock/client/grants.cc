@@ -10,7 +10,7 @@ Granted Grants::add(const protocol::Reply& granted, std::string_view lockspace, 
   const bool cached = (granted.notes & base::grant_note::under_right) != 0;
   Grant grant(granted.token, granted.mode, range);
   grant.under_right = cached;
-  if (!cached) grant.place = failed_work_.add(lockspace);
+  grant.place = failed_work_.add(lockspace);
   (cached ? cached_ : held_).emplace(granted.request, grant);
   const protocol::GrantNotes notes = granted.notes & base::grant_note::all;
   return {granted.request, granted.token, granted.mode, notes, granted.value, range};

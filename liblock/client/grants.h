@@ -78,9 +78,7 @@ class Grants {
  public:
   explicit Grants(Common& common) : common_(common) {}
 
-  // A lock from the client's own cache needs no lockspace.
-  Granted add(const protocol::Reply& granted, std::string_view lockspace = {},
-              base::Range range = {});
+  Granted add(const protocol::Reply& granted, std::string_view lockspace, base::Range range = {});
   const Grant* find(RequestId acquire) const;
   Grant* find(RequestId acquire) { return const_cast<Grant*>(std::as_const(*this).find(acquire)); }
 

@@ -8,8 +8,8 @@ namespace liblock {
 using base::NoteState;
 
 // A note can come late, so any earlier loss may have been in its lockspace.
-void HolderNotes::add(const base::NoteName& name, bool has_cached_locks) {
-  notes_.try_emplace(name, Note{FailedWork::key_of(name.lockspace), true, has_cached_locks,
+void HolderNotes::add(const base::NoteName& name) {
+  notes_.try_emplace(name, Note{FailedWork::key_of(name.lockspace), true,
                                 has_loss_ && !MUTANT("late_note_forgets_loss"), is_persistent_});
   updates_[name] = exit_ends_work_ ? NoteState::ends_at_exit : NoteState::received;
 }
@@ -17,9 +17,7 @@ void HolderNotes::add(const base::NoteName& name, bool has_cached_locks) {
 void HolderNotes::on_loss(std::uint32_t lockspace) {
   has_loss_ = true;
   for (auto& [name, note] : notes_) {
-    if (note.is_current &&
-        (lockspace == 0 ? note.covers_cached_locks : note.lockspace == lockspace))
-      note.has_loss = true;
+    if (note.is_current && note.lockspace == lockspace) note.has_loss = true;
   }
 }
 

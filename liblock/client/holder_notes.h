@@ -14,11 +14,10 @@ class HolderNotes {
  public:
   using Update = std::pair<base::NoteName, base::NoteState>;
 
-  // The note is of the current session. With `has_cached_locks`, that has locks whose lockspace is
-  // not recorded.
-  void add(const base::NoteName& name, bool has_cached_locks);
+  // The note is of the current session.
+  void add(const base::NoteName& name);
 
-  // `lockspace` is the key of FailedWork, or 0 for a cached lock.
+  // `lockspace` is the key of FailedWork.
   void on_loss(std::uint32_t lockspace);
 
   // A persistent lock protects something that outlives the program, so nothing is stated any more.
@@ -42,7 +41,6 @@ class HolderNotes {
   struct Note {
     std::uint32_t lockspace = 0;
     bool is_current = true;
-    bool covers_cached_locks = false;
     bool has_loss = false;
     bool is_persistent = false;
   };

@@ -52,7 +52,7 @@ std::optional<Granted> LentLocks::take(const operations::Acquire& asked,
   granted.mode = asked.mode;
   granted.token = Token{base::value(loan.token) + loan.word.used};
   granted.notes = base::grant_note::under_right;
-  const Granted told = grants_.add(granted);
+  const Granted told = grants_.add(granted, asked.lockspace);
   grants_.find(id)->lent_at = at;
   if (session_.live()) return told;
   if (give_back(id)) return std::nullopt;

@@ -138,6 +138,26 @@ TEST_CASE("after an abort, releases say that more follow until its lockspace's l
   CHECK_FALSE(wire.close_says_lost());
 }
 
+TEST_CASE("a lock that was cached before the mark belongs to its holder's failure") {
+  using namespace base::lock_flag;
+  for (const bool aborts_cached : {false, true}) {
+    LosingWire wire;
+    const RequestId cached = wire.acquire("cached");
+    wire.say(protocol::Reply{cached,
+                             Answer::granted,
+                             Mode::ex,
+                             Token{1},
+                             base::grant_note::under_right,
+                             {},
+                             wire.note(),
+                             ""});
+    const RequestId plain = wire.hold("plain", 2);
+    REQUIRE(wire.machine.release(wire.now, aborts_cached ? cached : plain, aborted, {}));
+    REQUIRE(wire.machine.release(wire.now, aborts_cached ? plain : cached, 0, {}));
+    CHECK(flags_of_releases(wire) == std::vector<base::LockFlags>{aborted | more, 0});
+  }
+}
+
 TEST_CASE("a withdrawn request does not complete a failure") {
   using namespace base::lock_flag;
   LosingWire wire;
