@@ -170,6 +170,8 @@ void Client::granted(Duration now, const liblock::Granted& granted) {
   request.number = number_in(granted.value);
   const Duration most = traffic_.own && random_.chance(5, 6) ? milliseconds(12) : milliseconds(200);
   request.act_at = now + random_.between(milliseconds(1), most);
+  if (traffic_.lingers && random_.chance(1, 5))
+    request.act_at += random_.between(milliseconds(0), milliseconds(3000));
   tell_deadlines(now);
   checker_.client_granted(now, name_of(granted.request), told_of(granted));
   use(now, granted.request, request);

@@ -282,6 +282,7 @@ class Client {
   void list_failures(Duration now);
   void on_answer(Duration now, const liblock::protocol::Response& answer);
   void recover(Duration now, const liblock::protocol::FailureInfo& failure);
+  void request_for_repair(Duration now, const liblock::protocol::FailureInfo& failure);
   void recover_cold_start(Duration now, const liblock::protocol::FailureInfo& failure);
   bool may_confirm(const liblock::protocol::FailureInfo& failure) const;
   void declare(Duration now, const liblock::protocol::FailureInfo& failure,

@@ -41,6 +41,8 @@ void Client::on_answer(Duration now, const liblock::protocol::Response& answer) 
       recover_cold_start(now, failure);
     } else if (winding_down_ || random_.chance(1, recovery_pace)) {
       recover(now, failure);
+    } else if (is_unattended && random_.chance(1, 8)) {
+      request_for_repair(now, failure);
     }
   }
 }
@@ -73,6 +75,10 @@ void Client::recover_cold_start(Duration now, const liblock::protocol::FailureIn
     counters.add("storage.cold_start_recovered");
     return declare(now, failure, Recover::Step::finish);
   }
+  request_for_repair(now, failure);
+}
+
+void Client::request_for_repair(Duration now, const liblock::protocol::FailureInfo& failure) {
   if (winding_down_ || !requests_.empty()) return;
   Request request;
   request.resource = failure.lockspace != "default" ? "t" : random_.chance(1, 2) ? "a" : "file";

@@ -47,7 +47,7 @@ std::unique_ptr<Client> World::new_client(std::size_t index) {
     client->roams = false;
     client->agent.reset();
   }
-  client->host = client->agent ? agent_name(*client->agent) : host_of(machine);
+  client->host = client->agent ? host_of_agent(*client->agent) : host_of(machine);
   if (options_.recovery.is_on) prepare_for_recovery(*client);
   if (index >= options_.clients) {
     client->take_part(barrier_plan_, barrier_checker_, coverage_);

@@ -126,6 +126,7 @@ bool World::end_if_refused(std::size_t index) {
   say(client.machine(), "client " + std::to_string(index) + " is refused its lease");
   coverage_.add("leases.refused");
   lease_checker_.refused(now_, client.asked_lease());
+  if (options_.recovery.is_on) client.end_work(false, trusting_lockspaces());
   replace_client(index);
   return true;
 }

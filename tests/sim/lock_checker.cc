@@ -203,6 +203,9 @@ void LockChecker::mark_in_effect(TrueTime at, const base::RetainingLockspace& ma
 void LockChecker::machine_fenced(const std::string& machine) {
   impl_->machine_fenced(machine);
 }
+void LockChecker::machine_detached(const std::string& machine) {
+  impl_->machine_detached(machine);
+}
 void LockChecker::work_ended(SessionId session,
                              const std::function<bool(const std::string&)>& where) {
   impl_->work_ended(session, where);

@@ -158,7 +158,8 @@ struct OrderedStatement {
 
 // What a command means for retaining lockspaces.
 struct OrderedRetention {
-  std::vector<std::string> lockspaces{};              // An administrator has asked to mark these.
+  std::vector<std::string> lockspaces{};      // An administrator has asked to mark these.
+  std::vector<std::string> repaired_first{};  // Recovery requests pass the waiters in these.
   std::map<dlm::LockName, dlm::LockName> retained{};  // It maps old names to new ones.
   std::optional<OrderedStatement> statement{};
   std::vector<base::SessionId> unreachable{};  // No further grant is reported to these sessions.
@@ -336,6 +337,10 @@ class LockChecker {
 
   // The machine has lost its power. Report this before the deaths of its programs.
   void machine_fenced(const std::string& machine);
+
+  // The machine has lost its node's disk. The work on it goes on, although its programs are no
+  // longer simulated.
+  void machine_detached(const std::string& machine);
 
   // Nothing works under the session's locks in these lockspaces any more, except persistent ones.
   void work_ended(base::SessionId session, const std::function<bool(const std::string&)>& where);

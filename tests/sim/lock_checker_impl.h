@@ -145,6 +145,7 @@ class LockChecker::Impl {
   void end_uses_of(TrueTime at, SessionId id, bool died);
   void mark_in_effect(TrueTime at, const base::RetainingLockspace& mark);
   void machine_fenced(const std::string& machine);
+  void machine_detached(const std::string& machine);
   void work_ended(SessionId session, const std::function<bool(const std::string&)>& where);
   void cold_start_recovered(const std::string& lockspace, SessionId failure);
   void lease_promised(SessionId id, TrueTime until);
@@ -235,6 +236,7 @@ class LockChecker::Impl {
     bool harmless = false;  // Nothing can read or write under this lock any more.
     bool fenced = false;
     bool repaired = false;
+    bool detached = false;
     bool orphan = false;  // The lock is persistent, and its process has exited in time.
     bool purged = false;  // An administrator has dropped that orphan while its node was present.
     LockName retained_as;

@@ -24,7 +24,7 @@ void LockChecker::Impl::note_failures(const Applied& applied) {
     const bool adopts = (lock.flags & base::lock_flag::adopt_orphan) != 0 && !lock.granted;
     if (unreachable && (adopts || asked_conversion(lock, ordered.effect.request)))
       unreachable = applied.place;
-    if (lock.recovery && applied.format >= kFormatOfWholeFailures)
+    if (lock.recovery && contains(retention.repaired_first, resources_[lock.resource].lockspace))
       lock.flags |= base::lock_flag::no_order;
     const auto closed = retention.closed.find(resources_[lock.resource].lockspace);
     if (closed == retention.closed.end() || holds_until_.contains(found->first)) continue;

@@ -42,7 +42,8 @@ void LockChecker::Impl::begin_use(TrueTime at, LockName name) {
   for (const auto& [other, use] : uses_) {
     if (other == name || (other != adopted && !excludes(locks_.at(other), lock))) continue;
     // A recovery request exists in order to pass the locks that a cold start has forgotten.
-    if ((lock.recovery || lock.adopts) &&
+    // With --members-only, it may do so only once their holders have stopped.
+    if ((lock.recovery || lock.adopts) && (use.harmless || !mark_of(name)->members_only) &&
         base::value(locks_.at(other).token) < base::value(lock.closed_by))
       continue;
     if (objection_of(at, other, other == adopted) != nullptr) obstacles.push_back(other);
@@ -73,24 +74,29 @@ void LockChecker::Impl::end_use(TrueTime at, LockName name, LockFlags flags) {
   if (!uses_.contains(name) || !is_certainly_valid(at, name)) return;
   if ((flags & base::lock_flag::lost) != 0) return;
   const Lock& lock = locks_.at(name);
-  if ((flags & base::lock_flag::aborted) != 0 &&
-      (lock.recovery || lock.adopts || (mark_of(name)->exceptions && is_writer(lock)))) {
+  const bool aborts = (flags & base::lock_flag::aborted) != 0;
+  const bool retains_writers = aborts && mark_of(name)->exceptions;
+  if ((aborts && (lock.recovery || lock.adopts)) || (retains_writers && is_writer(lock))) {
+    // The program has stopped this work, and needs no more time.
     Use& use = uses_.at(name);
-    use.harmless = use.aborted =
-        true;  // The program has stopped this work, and needs no more time.
+    use.harmless = use.aborted = true;
     std::ranges::copy_if(
         sessions_.at(name.session).believed, std::back_inserter(use.held_with),
         [&](LockName other) { return other != name && mark_of(other) == mark_of(name); });
     return;
   }
   uses_.erase(name);
-  locks_.at(name).released_in_time = true;
+  // During a conversion, the table may have either mode.
+  const bool may_write = (lock.belief & (bit(Mode::cw) | bit(Mode::pw) | bit(Mode::ex))) != 0;
+  locks_.at(name).released_in_time = !(retains_writers && may_write);
 }
 
 void LockChecker::Impl::end_uses_of(TrueTime at, SessionId id, bool died) {
   for (const LockName name : sessions_[id].believed) {
     const auto found = uses_.find(name);
-    if (found == uses_.end() || found->second.fenced || !is_certainly_valid(at, name)) continue;
+    if (found == uses_.end() || found->second.fenced || found->second.detached ||
+        !is_certainly_valid(at, name))
+      continue;
     const Lock& lock = locks_.at(name);
     if ((lock.flags & base::lock_flag::persistent) != 0) {
       found->second.orphan = true;  // Such a lock protects something that outlives its process.
@@ -119,6 +125,10 @@ void LockChecker::Impl::machine_fenced(const std::string& machine) {
   for (auto& [name, use] : uses_) {
     if (locks_.at(name).machine == machine) use.fenced = use.harmless = true;
   }
+}
+
+void LockChecker::Impl::machine_detached(const std::string& machine) {
+  for (auto& [name, use] : uses_) use.detached |= locks_.at(name).machine == machine;
 }
 
 void LockChecker::Impl::cold_start_recovered(const std::string& lockspace, SessionId failure) {

@@ -25,7 +25,7 @@ void World::begin_recovery() {
 void World::install_machine(std::size_t node) {
   Machine& machine = *machines_[node];
   Hardware& hardware = hardware_[node];
-  const std::size_t generation = hardware.hosts.size() + 1;
+  const std::size_t generation = ++hardware.generation;
   auto notes = std::make_shared<NoteFiles>();
   notes->boot = 1000 * generation;
   notes->in_memory = node != 0 || !options_.recovery.lacks_tmpfs;
@@ -52,10 +52,15 @@ std::string World::host_of(std::size_t node) const {
   return hardware_.empty() ? base::to_string(node_id(node)) : hardware_[node].host;
 }
 
+// In these runs, the second agent is another instance of the first.
+std::string World::host_of_agent(std::size_t agent) const {
+  return options_.recovery.is_on && agent == 1 ? agent_name(0) + "/second" : agent_name(agent);
+}
+
 // ---- Programs ----
 
 void World::prepare_for_recovery(Client& client) {
-  if (client.outlives_socket()) client.host = "elsewhere";
+  if (client.outlives_socket() && !client.agent) client.host = "elsewhere";
   client.is_wrapper = !options_.recovery.is_orderly && random_.chance(1, 4);
   if (client.is_wrapper) client.wire().notes().withhold_exit();
 }
@@ -140,6 +145,7 @@ void World::replace_machine(std::size_t node) {
   say(node, "machine " + old_host + " is replaced");
   if (machines_[node]->running()) crash(node);
   install_machine(node);
+  lock_checker_.machine_detached(old_host);
   for (std::size_t i = 0; i < clients_.size(); ++i) {
     if (clients_[i]->host != old_host) continue;
     const bool paused = clients_[i]->paused;
@@ -164,6 +170,13 @@ void World::run_fencer(std::size_t node) {
       replica.lease_left(machines_[node]->clock().at(now_)) == Duration(0))
     return;
   const lockd::State& table = *replica.table();
+  // An administrator may fence any node, and chooses those whose machines have been replaced.
+  const std::size_t other = random_.below(machines_.size());
+  if (!healed_ && hardware_[other].generation > 1 && random_.chance(1, 6)) {
+    liblock::protocol::FencingTarget target;
+    target.node = node_id(other);
+    return fence_target(table, target);
+  }
   const std::vector<lockd::Disk> here = replica.members().disks;
   for (const auto& [id, failure] : table.failures().all()) {
     for (const auto& target : lockd::fencing_targets(table, id, node_id(node), here)) {

@@ -477,13 +477,18 @@ RunOptions draw_recovery(std::uint64_t seed) {
   RecoveryOptions& recovery = o.recovery;
   recovery.is_on = o.traffic.retention = true;
   recovery.fault_every = random.between(milliseconds(700), milliseconds(3000));
-  recovery.is_unattended = o.traffic.only_aborts = random.chance(2, 3);
+  recovery.is_unattended = o.traffic.only_aborts = random.chance(1, 2);
   recovery.is_orderly = o.traffic.only_current = recovery.is_unattended && random.chance(1, 2);
   recovery.loses_notes = !recovery.is_orderly && random.chance(1, 2);
   recovery.replaces_machines = !recovery.is_unattended && random.chance(2, 3);
   recovery.lacks_machine_id = !recovery.is_unattended && random.chance(1, 3);
   recovery.lacks_tmpfs = !recovery.is_unattended && random.chance(1, 3);
-  o.traffic.gateways = !recovery.is_unattended && random.chance(1, 2);
+  o.traffic.gateways = !recovery.is_unattended && random.chance(2, 3);
+  if (!recovery.is_unattended && random.chance(1, 2)) {
+    o.agents = 2;
+    o.users = true;
+    o.storage.fence_every = random.between(milliseconds(500), milliseconds(2000));
+  }
   o.traffic.orphans = !recovery.is_orderly && random.chance(1, 3);
   o.traffic.ranges = random.chance(1, 2);
   o.traffic.abandons = random.chance(1, 2);
@@ -491,7 +496,8 @@ RunOptions draw_recovery(std::uint64_t seed) {
   if (recovery.is_orderly) o.aimed_faults = false;
 
   o.storage.repairers = 2;
-  o.storage.recovery_pace = recovery.is_unattended ? 2 : 24;
+  o.traffic.lingers = random.chance(3, 4);
+  o.storage.recovery_pace = recovery.is_unattended ? 2 : 60;
   for (const char* name : {"default", "team"}) {
     o.storage.marks.push_back({.name = name,
                                .dead_writers = true,

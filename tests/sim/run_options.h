@@ -79,6 +79,7 @@ struct Traffic {
   bool abandons = false;      // Some releases ask for the lock to be retained.
   bool only_aborts = false;   // With `abandons`: the work under such a lock has always stopped.
   bool only_current = false;  // All clients have the current library.
+  bool lingers = false;       // Some locks are held for seconds, so that faults hit their holders.
 
   bool plain() const {
     return !modes && !values && !cached && !transactions && !several && !orphans && !lockspaces &&

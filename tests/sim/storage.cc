@@ -74,13 +74,17 @@ void World::fence() {
   schedule(Happening::fencing, options_.storage.fence_every);
   const liblock::protocol::Retention listing = clients_[any_repairer()]->last_listing;
   if (!listing.quorate || client_is_behind_) return;
+  const bool fences_nodes = !options_.recovery.is_on;  // Otherwise, run_fencer() does that.
   std::vector<liblock::operations::ConfirmFencing> victims;
   for (const liblock::protocol::FailureInfo& failure : listing.failures) {
     if (failure.harmless || failure.cause == base::FailureCause::cold_start) continue;
-    victims.push_back({failure.node, "", listing.ticket});
-    if (base::is_agent_name(failure.agent)) victims.push_back({{}, failure.agent, listing.ticket});
+    if (fences_nodes) victims.push_back({failure.node, "", listing.ticket});
+    const std::string instance = failure.instance.empty() ? "" : "/" + failure.instance;
+    if (base::is_agent_name(failure.agent))
+      victims.push_back({{}, failure.agent + instance, listing.ticket});
   }
-  if (random_.chance(1, 6))
+  if (!fences_nodes) victims.push_back({{}, host_of_agent(0), listing.ticket});
+  if (fences_nodes && random_.chance(1, 6))
     victims.push_back({node_id(random_.below(serving())), "", listing.ticket});
   if (victims.empty()) return;
   fencings_.push_back(victims[random_.below(victims.size())]);
@@ -103,7 +107,7 @@ void World::cut_power(const liblock::operations::ConfirmFencing& victim) {
     machines_[node]->reboot();
   }
   for (std::size_t i = 0; i < agents_.size(); ++i) {
-    if (agent_name(i) == host && agents_[i].link) kill_agent(i);
+    if (host_of_agent(i) == host && agents_[i].link) kill_agent(i);
   }
   for (std::size_t i = 0; i < clients_.size(); ++i) {
     if (clients_[i]->host != host) continue;
@@ -159,6 +163,9 @@ OrderedRetention World::read_retention(const lockd::Command::Body* command,
   }
   for (const base::RetainingLockspace& mark : options_.storage.marks) {
     retention.lockspaces.push_back(mark.name);
+    if (state.has(lockd::feature::whole_failures) &&
+        state.find_retaining(base::bytes_of(mark.name)) != nullptr)
+      retention.repaired_first.push_back(mark.name);
     const auto cold = state.cold_failure_of(base::bytes_of(mark.name));
     if (!cold) continue;
     retention.closed.emplace(mark.name, *cold);

@@ -35,7 +35,11 @@ void World::choose_user(Client& client) {
 
 lockd::Peer World::peer_of(const Client& client) const {
   if (options_.users && client.agent && !client.is_gateway()) {
-    return lockd::peer_behind(agent_name(*client.agent), client.uid, 1);
+    const std::string host = host_of_agent(*client.agent);
+    const std::size_t slash = host.find('/');
+    lockd::Peer peer = lockd::peer_behind(host.substr(0, slash), client.uid, 1);
+    if (slash != std::string::npos) peer.instance = host.substr(slash + 1);
+    return peer;
   }
   return {client.uid, client.uid, 1};
 }

@@ -225,6 +225,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
 
   // Notes, reboots and the fencing service: recovery.cc.
   struct Hardware {
+    std::size_t generation = 0;  // The number of machines that the node has had.
     std::string host;
     std::map<lockd::MachineId, std::string> hosts;  // These are all that have had this id.
     std::optional<NoteFiles::Folder> backup;
@@ -235,6 +236,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void begin_recovery();
   void install_machine(std::size_t node);
   std::string host_of(std::size_t node) const;
+  std::string host_of_agent(std::size_t agent) const;
   void prepare_for_recovery(Client& client);
   std::set<std::string> trusting_lockspaces() const;
   void drop_passed_notes(Client& client);
