@@ -658,7 +658,7 @@ constexpr Mutant kRareMutants[] = {
     {"no_marker_from_table", "safety rule 131: the table does not complete the notes", "recovery"},
     {"marker_without_machine_id", "safety rule 131: a machine without an id keeps markers",
      "recovery"},
-    {"notes_on_disk", "safety rule 131: a marker is kept outside a tmpfs", "recovery"},
+    {"marker_outside_tmpfs", "safety rule 131: a marker is kept outside a tmpfs", "recovery"},
     {"marker_outlives_mark", "safety rule 131: a marker stays while locks get no notes",
      "recovery"},
     {"marker_outlives_failed_note", "safety rule 131: a marker stays although a note is missing",

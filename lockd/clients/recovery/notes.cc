@@ -58,7 +58,7 @@ bool Notes::open() {
 
 bool Notes::keeps_markers() const {
   return (has_machine_id_ || MUTANT("marker_without_machine_id")) &&
-         (store_->is_in_memory() || MUTANT("notes_on_disk"));
+         (store_->is_in_memory() || MUTANT("marker_outside_tmpfs"));
 }
 
 void Notes::add_marker(const std::string& lockspace) {

@@ -29,7 +29,7 @@ NoteName marker_of(const std::string& lockspace) {
   return {SessionId{}, lockspace};
 }
 
-std::string hexadecimal(std::uint64_t number, std::size_t digits) {
+std::string hex_digits(std::uint64_t number, std::size_t digits) {
   std::string text(digits, '0');
   for (; digits > 0; number >>= 4U) text[--digits] = "0123456789abcdef"[number & 15U];
   return text;
@@ -58,7 +58,7 @@ std::uint64_t inode_of(int fd) {
 }  // namespace
 
 NoteFolder::NoteFolder(const Config& config, const Host& host, Log& log, Pass pass)
-    : folder_(config.socket + ".notes." + hexadecimal(host.machine, 16)),
+    : folder_(config.socket + ".notes." + hex_digits(host.machine, 16)),
       boot_file_(config.state_dir + "/boot"),
       boot_(host.boot),
       is_in_memory_(lockd::is_in_memory(config.socket)),
@@ -82,7 +82,7 @@ std::optional<std::uint64_t> NoteFolder::recorded_boot() const {
 
 // An old id must not stay, because a deleted folder would then look like a reboot.
 void NoteFolder::record_boot() {
-  const std::string text = hexadecimal(boot_, 16) + "\n";
+  const std::string text = hex_digits(boot_, 16) + "\n";
   if (const int error = base::replace_private_file(boot_file_, base::bytes_of(text))) {
     unlink(boot_file_.c_str());
     report_failure(boot_file_, error);
@@ -126,7 +126,7 @@ std::optional<NoteStore::Listing> NoteFolder::open_folder() {
 
 std::string NoteFolder::path_of(const NoteName& name) const {
   std::string path = folder_ + "/" + std::to_string(base::value(name.session)) + ".";
-  for (const char byte : name.lockspace) path += hexadecimal(static_cast<std::uint8_t>(byte), 2);
+  for (const char byte : name.lockspace) path += hex_digits(static_cast<std::uint8_t>(byte), 2);
   return path;
 }
 
