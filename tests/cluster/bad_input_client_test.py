@@ -388,7 +388,12 @@ def test_floods(start_cluster):
             for connection in [*flooders, deaf]:
                 if connection is not None:
                     connection.socket.close()
-        h.wait_until(lambda: cluster.status(1)["sessions"] == 1, "nothing is left of the flooders")
+
+        def only_honest_is_left():
+            honest.work(1)  # A broken connection's session stays for more than a lease.
+            return cluster.status(1)["sessions"] == 1
+
+        h.wait_until(only_honest_is_left, "nothing is left of the flooders")
         cluster.check_well()
 
 

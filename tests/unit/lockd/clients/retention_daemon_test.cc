@@ -121,6 +121,10 @@ TEST_CASE("retaining: a close does not free a lock whose aborted release is stil
   holder.client->send(
       protocol::Release{{RequestId{9}, {}, rig.cluster.now},
                         {holder.lock.request, holder.lock.token, base::lock_flag::aborted}});
+  SUBCASE("of an unknown library") {}
+  SUBCASE("of a current library, whose close is orderly") {
+    holder.client->send(protocol::Capabilities{RequestId{9}, false, false, true});
+  }
   REQUIRE(rig.causes().empty());
   holder.client->send(protocol::Close{});
   CHECK(rig.causes() == Causes{FailureCause::died});

@@ -59,9 +59,14 @@ TEST_CASE("lost and copied notes prove nothing [safety rules 131, 133]") {
     rig.host().is_full = true;
     restore(std::nullopt);
   }
+  SUBCASE("the folder is deleted from a disk, which has no markers") {
+    rig.host().in_memory = false;
+    restore(std::nullopt);
+  }
   SUBCASE("only the note is deleted while the daemon runs") {
     rig.host().remove_note({program.welcome.session, "default"});
-    rig.pass(3s);
+    rig.pass(10s);
+    REQUIRE(rig.failure().stage == base::FailureStage::fencing);
     CHECK_FALSE(rig.failure().harmless);
     return;  // After a cold start, nothing shows that the note has existed.
   }
