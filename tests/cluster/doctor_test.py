@@ -20,7 +20,8 @@ SOURCES = Path(h.ROOT, "tools/lockctl/doctor")
 LAST_RELEASE = "c52185b"
 
 # The advice may mention these without a test of their own, because it offers none of them as a cure.
-NOT_CURES = {"lockctl ready", "lockctl why", "lockctl failures", "lockd --check-config", "lockctl run", "lockctl lock"}
+NOT_CURES = {"lockctl ready", "lockctl why", "lockctl failures", "lockd --check-config", "lockctl run", "lockctl lock",
+             "lockctl members"}
 
 
 def diagnosis(cluster, node):
