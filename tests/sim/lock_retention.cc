@@ -87,7 +87,8 @@ void LockChecker::Impl::end_use(TrueTime at, LockName name, LockFlags flags) {
   }
   uses_.erase(name);
   // During a conversion, the table may have either mode.
-  const bool may_write = (lock.belief & (bit(Mode::cw) | bit(Mode::pw) | bit(Mode::ex))) != 0;
+  const auto may_be = [&](Mode mode) { return (lock.belief & (1U << number(mode))) != 0; };
+  const bool may_write = may_be(Mode::cw) || may_be(Mode::pw) || may_be(Mode::ex);
   locks_.at(name).released_in_time = !(retains_writers && may_write);
 }
 
