@@ -64,7 +64,13 @@ const char* LockChecker::Impl::objection_of(TrueTime at, LockName name, bool ado
   if (!use.harmless) return "may still be using it";
   if (!use.orphan && !use.aborted && at <= deadline_of(name) + margin_)
     return "was promised more time";
-  if (std::ranges::any_of(use.held_with, [&](LockName other) { return locks_.at(other).held; }))
+  // The persistent lock of a process that has exited is an ordinary orphan, and joins no failure.
+  const auto delays_failure = [&](LockName other) {
+    const Lock& lock = locks_.at(other);
+    const bool is_persistent = (lock.flags & base::lock_flag::persistent) != 0;
+    return lock.held && !(is_persistent && sessions_.at(other.session).ended);
+  };
+  if (std::ranges::any_of(use.held_with, delays_failure))
     return "still has another lock of the same failure";
   if (mark_of(name)->repair && !use.repaired && !adopted) return "has left data to repair";
   return nullptr;
