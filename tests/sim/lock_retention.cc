@@ -68,7 +68,7 @@ const char* LockChecker::Impl::objection_of(TrueTime at, LockName name, bool ado
   const auto delays_failure = [&](LockName other) {
     const Lock& lock = locks_.at(other);
     const bool is_persistent = (lock.flags & base::lock_flag::persistent) != 0;
-    return lock.held && !(is_persistent && sessions_.at(other.session).ended);
+    return lock.held && !(is_persistent && sessions_.at(other.session).keeps_orphans);
   };
   if (std::ranges::any_of(use.held_with, delays_failure))
     return "still has another lock of the same failure";
