@@ -92,7 +92,11 @@ LinkMonitor::Arrival LinkMonitor::take(Duration now, const HeartbeatMessage& hea
   peer.received_at = now;
 
   // Heartbeats that queued up while this node was paused arrive together, and fill only one slot.
-  if (const std::int64_t slots = new_life ? 1 : peer.slots_since(now); slots > 0) {
+  std::int64_t slots = new_life ? 1 : peer.slots_since(now);
+  // A busy node sends its heartbeats a little late. If that counted as a loss, the node with the
+  // most clients would be blamed whenever load slows the whole ring.
+  if (slots == 2 && heartbeat.number == previous.number + 1) slots = 1;
+  if (slots > 0) {
     peer.arrivals = aged(peer.arrivals, slots) | 1;
     peer.slots = std::min(kHistorySlots, peer.slots + slots);
     peer.slot_at = now;

@@ -93,6 +93,19 @@ TEST_CASE("heartbeats that queued up during a pause count as one") {
   CHECK(mesh.at(1).status(mesh.now, base::NodeId{2}).loss_in_percent == 29);
 }
 
+TEST_CASE("a busy node's late heartbeats are not lost, but those of a pausing node are") {
+  for (const auto& [gap, percent] : {std::pair(80ms, 0), {120ms, 0}, {130ms, 6}}) {
+    Mesh mesh(2);
+    mesh.beat(70);
+    for (int i = 0; i < 2; ++i) {
+      mesh.now += gap - 50ms;
+      mesh.beat(5);
+    }
+    CHECK(mesh.at(1).status(mesh.now, base::NodeId{2}).loss_in_percent == percent);
+    CHECK((mesh.grade(1, 1, 2) == LinkGrade::steady) == (percent == 0));
+  }
+}
+
 TEST_CASE("a repeated or overtaken heartbeat is dropped, and keeps no link alive") {
   Mesh mesh(2);
   const HeartbeatMessage overtaken = mesh.at(2).next_heartbeat(mesh.now, processor(2));
