@@ -20,6 +20,7 @@ constexpr std::uint64_t kDownSlots = 0x7;
 constexpr std::uint64_t kUsableSlots = 0xfff;
 constexpr int kUsableArrivalsMin = 7;
 constexpr int kSlowingLossPercent = 10;
+constexpr int kDelayedSlotsMax = kHistorySlots * kSlowingLossPercent / 100;
 
 std::uint32_t stamp_of(Duration time) {
   return static_cast<std::uint32_t>(std::chrono::duration_cast<microseconds>(time).count());
@@ -54,8 +55,11 @@ std::int64_t LinkMonitor::Peer::overdue_slots(Duration now) const {
   return std::max<std::int64_t>(0, slots_since(now) - 1);
 }
 
+// A busy node sends its heartbeats late. If that counted as a loss, the node with the most clients
+// would be blamed whenever load slows the whole ring.
 std::uint64_t LinkMonitor::Peer::history(Duration now) const {
-  return aged(arrivals, overdue_slots(now));
+  const bool is_busy = std::popcount(delays) <= kDelayedSlotsMax;
+  return aged(arrivals | (is_busy ? delays : 0), overdue_slots(now));
 }
 
 std::uint8_t LinkMonitor::Peer::loss_percent(Duration now) const {
@@ -93,11 +97,11 @@ LinkMonitor::Arrival LinkMonitor::take(Duration now, const HeartbeatMessage& hea
 
   // Heartbeats that queued up while this node was paused arrive together, and fill only one slot.
   std::int64_t slots = new_life ? 1 : peer.slots_since(now);
-  // A busy node sends its heartbeats a little late. If that counted as a loss, the node with the
-  // most clients would be blamed whenever load slows the whole ring.
-  if (slots == 2 && heartbeat.number == previous.number + 1) slots = 1;
+  const bool is_next = !new_life && heartbeat.number == previous.number + 1;
+  if (is_next && slots == 2) slots = 1;
   if (slots > 0) {
     peer.arrivals = aged(peer.arrivals, slots) | 1;
+    peer.delays = aged(peer.delays, slots) | (is_next ? aged(1, slots) - 2 : 0);
     peer.slots = std::min(kHistorySlots, peer.slots + slots);
     peer.slot_at = now;
   }

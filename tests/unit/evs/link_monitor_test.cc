@@ -94,7 +94,7 @@ TEST_CASE("heartbeats that queued up during a pause count as one") {
 }
 
 TEST_CASE("a busy node's late heartbeats are not lost, but those of a pausing node are") {
-  for (const auto& [gap, percent] : {std::pair(80ms, 0), {120ms, 0}, {130ms, 6}}) {
+  for (const auto& [gap, percent] : {std::pair(80ms, 0), {120ms, 0}, {200ms, 0}, {250ms, 12}}) {
     Mesh mesh(2);
     mesh.beat(70);
     for (int i = 0; i < 2; ++i) {
