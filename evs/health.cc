@@ -24,6 +24,9 @@ void Health::on_heartbeat(Instant now, const HeartbeatMessage& heartbeat) {
 std::optional<Processor> Health::on_heartbeat_timeout(Instant now,
                                                       const StallBudget::Sample& sample) {
   heartbeat_at_ = now.boot + config_.heartbeat_interval();
+  const Sequence before = sample.ring == sampled_.ring ? sampled_.delivered : 0;
+  links_.note_traffic(sample.delivered - std::min(before, sample.delivered));
+  sampled_ = sample;
   const bool stalled = stall_budget_.is_stalled(now.boot, sample);
   send_heartbeat(now, stalled);
   if (!config_.uses_heartbeats()) return std::nullopt;
@@ -57,6 +60,9 @@ void Health::on_join_repeated() {
 std::vector<Processor> Health::suspects_of_delay(Duration now, bool stalled) const {
   if (!stalled && !join_repeated_ && !stall_budget_.was_slow()) return {};
   std::vector<Processor> suspects = find_core(now).suspects_of_stall(candidates_.alive());
+  // A node that has just returned loads the table, which by itself can stall a slow ring.
+  std::erase_if(suspects,
+                [&](const Processor& one) { return links_.has_recovered(now, one.node); });
   if (stalled) return suspects;
   std::erase_if(suspects, [&](const Processor& one) {
     const bool usable = links_.grade(now, config_.self, one.node) >= LinkGrade::usable;

@@ -95,6 +95,7 @@ class Health {
   LinkMonitor links_;
   Probation probation_;
   StallBudget stall_budget_;
+  StallBudget::Sample sampled_;
   Deadline heartbeat_at_;
   Deadline closed_until_;            // A distant ring that has just formed admits no node.
   NodeMask alive_at_heartbeat_ = 0;  // The candidates that had not failed then.

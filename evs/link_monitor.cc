@@ -20,7 +20,11 @@ constexpr std::uint64_t kDownSlots = 0x7;
 constexpr std::uint64_t kUsableSlots = 0xfff;
 constexpr int kUsableArrivalsMin = 7;
 constexpr int kSlowingLossPercent = 10;
-constexpr int kDelayedSlotsMax = kHistorySlots * kSlowingLossPercent / 100;
+constexpr int kDelayedSlotsMax = kHistorySlots / 3;
+
+// A ring is under load if it averages this many packets per heartbeat, over about so many of them.
+constexpr std::uint64_t kLoadedPackets = 12;
+constexpr std::uint64_t kLoadSlots = 8;
 
 std::uint32_t stamp_of(Duration time) {
   return static_cast<std::uint32_t>(std::chrono::duration_cast<microseconds>(time).count());
@@ -33,6 +37,17 @@ std::uint32_t interval_us_of(const Config& config) {
 
 std::uint64_t aged(std::uint64_t arrivals, std::int64_t slots) {
   return slots < kHistorySlots ? arrivals << slots : 0;
+}
+
+// Keeps only the longest run of set bits.
+std::uint64_t longest_run(std::uint64_t bits) {
+  std::uint64_t longest = 0;
+  while (bits != 0) {
+    const std::uint64_t rest = bits & (bits + (bits & (0 - bits)));
+    if (std::popcount(bits ^ rest) > std::popcount(longest)) longest = bits ^ rest;
+    bits = rest;
+  }
+  return longest;
 }
 
 LinkGrade grade_of(std::uint64_t arrivals) {
@@ -58,8 +73,8 @@ std::int64_t LinkMonitor::Peer::overdue_slots(Duration now) const {
 // A busy node sends its heartbeats late. If that counted as a loss, the node with the most clients
 // would be blamed whenever load slows the whole ring.
 std::uint64_t LinkMonitor::Peer::history(Duration now) const {
-  const bool is_busy = std::popcount(delays) <= kDelayedSlotsMax;
-  return aged(arrivals | (is_busy ? delays : 0), overdue_slots(now));
+  const bool is_excused = is_under_load && std::popcount(delays) <= kDelayedSlotsMax;
+  return aged(arrivals | (is_excused ? delays : 0), overdue_slots(now));
 }
 
 std::uint8_t LinkMonitor::Peer::loss_percent(Duration now) const {
@@ -96,10 +111,8 @@ LinkMonitor::Arrival LinkMonitor::take(Duration now, const HeartbeatMessage& hea
   peer.received_at = now;
 
   // Heartbeats that queued up while this node was paused arrive together, and fill only one slot.
-  std::int64_t slots = new_life ? 1 : peer.slots_since(now);
-  const bool is_next = !new_life && heartbeat.number == previous.number + 1;
-  if (is_next && slots == 2) slots = 1;
-  if (slots > 0) {
+  if (const std::int64_t slots = new_life ? 1 : peer.slots_since(now); slots > 0) {
+    const bool is_next = !new_life && heartbeat.number == previous.number + 1;
     peer.arrivals = aged(peer.arrivals, slots) | 1;
     peer.delays = aged(peer.delays, slots) | (is_next ? aged(1, slots) - 2 : 0);
     peer.slots = std::min(kHistorySlots, peer.slots + slots);
@@ -114,6 +127,14 @@ LinkMonitor::Arrival LinkMonitor::take(Duration now, const HeartbeatMessage& hea
     peer.round_trips.front() = microseconds(std::max(elapsed, 0));
   }
   return has_other_timeouts(peer) ? Arrival::other_timeouts : Arrival::normal;
+}
+
+void LinkMonitor::note_traffic(std::uint64_t packets) {
+  recent_packets_ += packets - recent_packets_ / kLoadSlots;
+  loaded_slots_ = recent_packets_ >= kLoadSlots * kLoadedPackets
+                      ? kHistorySlots
+                      : std::max<std::int64_t>(loaded_slots_ - 1, 0);
+  for (auto& [node, peer] : peers_) peer.is_under_load = loaded_slots_ > 0;
 }
 
 HeartbeatMessage LinkMonitor::next_heartbeat(Duration now, const Processor& self) {
@@ -196,6 +217,19 @@ int LinkMonitor::loss_percent(Duration now, base::NodeId node) const {
 bool LinkMonitor::is_lossy(Duration now, base::NodeId node) const {
   return loss_percent(now, node) >= kSlowingLossPercent && is_steady(now, config_.self) &&
          !MUTANT("lossy_node_may_slow_the_ring");
+}
+
+bool LinkMonitor::has_recovered(Duration now, base::NodeId node) const {
+  const Peer* peer = find(node);
+  const LinkReport* report = peer != nullptr ? peer->report_on(config_.self) : nullptr;
+  if (report == nullptr || peer->overdue_slots(now) > 0) return false;
+  const std::uint64_t outage = longest_run(~peer->arrivals);
+  const std::uint64_t others = ~peer->arrivals & ~outage;
+  const int observed = std::popcount(outage & (aged(1, peer->slots) - 1));
+  return std::popcount(outage) >= std::popcount(kDownSlots) && (outage & kDownSlots) == 0 &&
+         std::popcount(others & ~peer->delays) <= 1 &&
+         100 * std::popcount(others) <= kSlowingLossPercent * kHistorySlots &&
+         report->loss_percent <= 100 * observed / peer->slots + kSlowingLossPercent;
 }
 
 bool LinkMonitor::is_current(const Processor& processor) const {

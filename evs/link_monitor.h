@@ -25,6 +25,9 @@ class LinkMonitor {
 
   HeartbeatMessage next_heartbeat(Duration now, const Processor& self);
 
+  // Call this at each heartbeat, with the packets that the ring has delivered since the last.
+  void note_traffic(std::uint64_t packets);
+
   // Forgets the nodes that are no longer configured.
   void prune();
 
@@ -42,6 +45,9 @@ class LinkMonitor {
   // Whether this node is steady, while its link with the other one loses a tenth of the heartbeats
   // or more.
   bool is_lossy(Duration now, base::NodeId node) const;
+
+  // Whether a single outage, which has ended, explains the losses in both directions.
+  bool has_recovered(Duration now, base::NodeId node) const;
 
   // Whether the node's last heartbeat came from this incarnation.
   bool is_current(const Processor& processor) const;
@@ -79,6 +85,7 @@ class LinkMonitor {
     // slots before `slot_at`. Only the lowest `slots` bits are observations.
     std::uint64_t arrivals = 0;
     std::uint64_t delays = 0;  // These slots stayed empty although no heartbeat was lost.
+    bool is_under_load = false;
     Duration slot_at{};
     std::int64_t slots = 0;
 
@@ -102,6 +109,8 @@ class LinkMonitor {
   const Config& config_;
   std::map<base::NodeId, Peer> peers_;  // Configured nodes only.
   std::uint64_t sent_ = 0;
+  std::uint64_t recent_packets_ = 0;
+  std::int64_t loaded_slots_ = 0;  // The ring counts as loaded for this many more heartbeats.
 };
 
 }  // namespace evs

@@ -93,16 +93,39 @@ TEST_CASE("heartbeats that queued up during a pause count as one") {
   CHECK(mesh.at(1).status(mesh.now, base::NodeId{2}).loss_in_percent == 29);
 }
 
-TEST_CASE("a busy node's late heartbeats are not lost, but those of a pausing node are") {
-  for (const auto& [gap, percent] : {std::pair(80ms, 0), {120ms, 0}, {200ms, 0}, {250ms, 12}}) {
+TEST_CASE("late heartbeats are excused only under load, and for a third of the time") {
+  const auto loss_percent = [](Duration pause, std::uint64_t packets) {
     Mesh mesh(2);
     mesh.beat(70);
     for (int i = 0; i < 2; ++i) {
-      mesh.now += gap - 50ms;
+      mesh.now += pause;
       mesh.beat(5);
     }
-    CHECK(mesh.at(1).status(mesh.now, base::NodeId{2}).loss_in_percent == percent);
-    CHECK((mesh.grade(1, 1, 2) == LinkGrade::steady) == (percent == 0));
+    for (int i = 0; i < 20; ++i) mesh.at(1).note_traffic(packets);
+    return mesh.at(1).status(mesh.now, base::NodeId{2}).loss_in_percent;
+  };
+  CHECK(loss_percent(100ms, 5) == 6);
+  CHECK(loss_percent(100ms, 20) == 0);
+  CHECK(loss_percent(500ms, 20) == 0);
+  CHECK(loss_percent(550ms, 20) == 34);
+}
+
+TEST_CASE("a link has recovered only if one outage explains its losses") {
+  const auto recovers = [](const std::function<bool(int, Number)>& loses) {
+    Mesh mesh(2);
+    mesh.lost = [&](Number from, Number) { return loses(mesh.round, from); };
+    mesh.beat(100);
+    return mesh.at(1).has_recovered(mesh.now, base::NodeId{2});
+  };
+  const auto outage = [](int round, int last) { return round <= last && round > last - 9; };
+  CHECK(recovers([&](int round, Number) { return outage(round, 95); }));
+  CHECK_FALSE(recovers([&](int round, Number) { return outage(round, 100); }));
+  CHECK_FALSE(recovers([&](int round, Number) { return outage(round, 95) || outage(round, 60); }));
+  CHECK_FALSE(recovers([&](int round, Number) { return round % 10 == 5; }));
+  for (const Number lossy : {1U, 2U}) {
+    CHECK_FALSE(recovers([&](int round, Number from) {
+      return outage(round, 95) || (from == lossy && round % 5 == 1);
+    }));
   }
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "evs/stall_budget.h"
 #include "tests/unit/evs/test_ring.h"
 
 namespace evs {
@@ -113,11 +114,16 @@ TEST_CASE("the removal of a node does not split the others, whichever of them ap
     base::Random random(seed);
     WatchedRing ring(4);
     ring.begin();
-    // After a short pause, a node ranks below the one that is removed.
-    const auto paused = static_cast<Number>(1 + random.below(3));
-    ring.pause(paused);
-    ring.run_for(random.between(100ms, 170ms));
-    ring.resume(paused);
+    // After it has lost a few heartbeats, a node ranks below the one that is removed.
+    const auto lossy = static_cast<Number>(1 + random.below(3));
+    bool loses = true;
+    ring.fate = [&](Number from, Number, const Message& message) {
+      const bool is_lost =
+          loses && from == lossy && std::holds_alternative<HeartbeatMessage>(message);
+      return is_lost ? Fate::drop : Fate::deliver;
+    };
+    ring.run_for(random.between(100ms, 140ms));
+    loses = false;
     ring.run_for(random.between(60ms, 500ms));
     ring.keep_together({1, 2, 3});
     for (std::vector<Number> rest = ring.all; !rest.empty();) {
@@ -128,6 +134,16 @@ TEST_CASE("the removal of a node does not split the others, whichever of them ap
     }
     ring.run_for(2s);
     CHECK(ring.formed({1, 2, 3}));
+  }
+}
+
+TEST_CASE("a token that is still on its way to a distant node is no stall") {
+  const Config config;
+  for (const Duration round_trip : {1ms, 80ms}) {
+    StallBudget::Sample sample;
+    sample.token_unanswered = config.heartbeat_interval() / 2 + 40ms;
+    sample.round_trip = round_trip;
+    CHECK(StallBudget(config).is_stalled(1s, sample) == (round_trip == 1ms));
   }
 }
 
