@@ -47,8 +47,10 @@ void WorkChecker::end_turn(base::Instant now, const lockd::Daemon& daemon) {
   const Stage stage{replica.phase(), replica.table_version(),
                     counts.activations_in_transition + counts.snapshots_served,
                     daemon.clients().may_tell(now), daemon.has_dismissed_clients()};
-  const bool is_change =
-      std::exchange(stage_, stage) != stage || replica.phase() == lockd::ReplicaPhase::loading;
+  // The chunks that were under way are still delivered while the ring changes.
+  is_loading_ = replica.phase() == lockd::ReplicaPhase::loading ||
+                (is_loading_ && replica.phase() == lockd::ReplicaPhase::inactive);
+  const bool is_change = std::exchange(stage_, stage) != stage || is_loading_;
 
   const auto command = std::exchange(long_command_, std::nullopt);
   if (!is_change && !violation_) violation_ = command;

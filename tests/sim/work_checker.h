@@ -47,6 +47,7 @@ class WorkChecker {
   std::uint64_t scale_;
   std::array<std::uint64_t, static_cast<std::size_t>(Call::output) + 1> longest_{};
   Stage stage_;
+  bool is_loading_ = false;
   std::optional<std::uint64_t> event_began_;
   std::optional<std::string> long_command_;
   std::optional<std::string> violation_;
