@@ -405,6 +405,14 @@ void Clients::tell(Instant now, const Effect& outcome) {
 }
 
 std::size_t Clients::work_of(const Effect& outcome) {
+  // The answer to an arrival visits every barrier of its session.
+  const auto* replied = std::get_if<Replied>(&outcome);
+  if (replied != nullptr && replica_.table() != nullptr &&
+      (replied->reply.status == Status::arrived ||
+       replied->reply.status == Status::already_answered)) {
+    return std::max<std::size_t>(1,
+                                 replica_.table()->barriers().standing_of(replied->session).size());
+  }
   const auto* resumed = std::get_if<Resumed>(&outcome);
   const SessionSlot* slot = resumed != nullptr ? slots_.find(resumed->session) : nullptr;
   return 1 + (slot != nullptr ? slot->open_requests() : 0);
