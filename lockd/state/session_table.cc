@@ -451,9 +451,11 @@ void SessionTable::set_lease_state(SessionId id, const LeaseState& lease_state) 
 void SessionTable::set_host(SessionId id, const Host& host) {
   Session& session = sessions_.at(id);
   if (session.host == host) return;
-  withdraw(session);
+  // No index depends on the host.
+  digest_ -= digest_of(session);
   session.host = host;
-  enter(session);
+  session.digest = digest_of_life(session);
+  digest_ += digest_of(session);
 }
 
 void SessionTable::remove(SessionId id) {
