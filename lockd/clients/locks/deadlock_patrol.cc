@@ -17,7 +17,8 @@ constexpr base::Duration kRestForEachLook = std::chrono::microseconds(10);
 }  // namespace
 
 void DeadlockPatrol::add(Instant now, const dlm::Wait& wait) {
-  if (waits_.size() >= kWaitsMax || !pending_.emplace(wait.lock, wait.request).second) return;
+  if (waits_.size() >= kWaitsMax || !pending_.emplace(wait.lock.session, wait.request).second)
+    return;
   if (waits_.empty()) next_ = std::max(next_, now.boot + kFirst);
   waits_.push_back(wait);
 }
@@ -30,7 +31,7 @@ std::optional<dlm::Deadlock> DeadlockPatrol::search(Instant now, const dlm::Tabl
   if (waits_.empty() || now.boot < next_) return std::nullopt;
   const dlm::Wait wait = waits_.front();
   waits_.pop_front();
-  pending_.erase({wait.lock, wait.request});
+  pending_.erase({wait.lock.session, wait.request});
   std::size_t looks = kLooksMax;
   dlm::Deadlock found;
   const dlm::Searched searched = table.search(wait, looks, found);

@@ -35,7 +35,7 @@ class DeadlockPatrol {
 
  private:
   std::deque<dlm::Wait> waits_;
-  std::set<std::pair<dlm::LockName, base::RequestId>> pending_;  // It is an index of waits_.
+  std::set<std::pair<base::SessionId, base::RequestId>> pending_;  // It is an index of waits_.
   base::Duration next_{0};
 };
 
