@@ -542,11 +542,22 @@ void SessionTable::serialize_lease_states(base::ByteWriter& out) const {
 }
 
 void SessionTable::deserialize_lease_states(base::ByteReader& in) {
-  for (const auto& [id, session] : sessions_) {
+  for (auto& [id, session] : sessions_) {
     LeaseState lease_state{read_lease(in), in.count8(1) == 1};
     if (in.count8(1) == 1) lease_state.revoked = Revocation{in.node(), in.u32()};
     if (in.failed()) return;
-    set_lease_state(id, lease_state);
+    if (lease_state.chosen || lease_state.revoked) {
+      set_lease_state(id, lease_state);
+      continue;
+    }
+    // Only the length changes, so the session keeps its place in the other indexes.
+    const auto count = counts_by_lease_.find(session.lease_state.length);
+    if (--count->second == 0) counts_by_lease_.erase(count);
+    ++counts_by_lease_[lease_state.length];
+    digest_ -= digest_of(session);
+    session.lease_state = lease_state;
+    session.digest = digest_of_life(session);
+    digest_ += digest_of(session);
   }
 }
 
