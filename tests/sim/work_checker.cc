@@ -22,10 +22,10 @@ struct Limit {
   std::uint64_t per_session;  // A change of the ring or a load may add this for each local one.
 };
 
-// They are in the order of WorkChecker::Call.
+// They are in the order of WorkChecker::Call. A time-out can replay a change of the ring.
 constexpr std::array<Limit, 7> kLimits{{{"a request", 0},
                                         {"a hang-up", 0},
-                                        {"a time-out", 0},
+                                        {"a time-out", 600},
                                         {"applying events", 4000},
                                         {"reporting results", 600},
                                         {"sending messages", 800},
