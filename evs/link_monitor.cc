@@ -228,8 +228,8 @@ bool LinkMonitor::has_recovered(Duration now, base::NodeId node) const {
   const int observed = std::popcount(outage & (aged(1, peer->slots) - 1));
   return std::popcount(outage) >= std::popcount(kDownSlots) && (outage & kDownSlots) == 0 &&
          std::popcount(others & ~peer->delays) <= 1 &&
-         100 * std::popcount(others) <= kSlowingLossPercent * kHistorySlots &&
-         report->loss_percent <= 100 * observed / peer->slots + kSlowingLossPercent;
+         std::int64_t{100} * std::popcount(others) <= kSlowingLossPercent * kHistorySlots &&
+         report->loss_percent <= std::int64_t{100} * observed / peer->slots + kSlowingLossPercent;
 }
 
 bool LinkMonitor::is_current(const Processor& processor) const {
