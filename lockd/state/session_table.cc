@@ -187,6 +187,15 @@ std::optional<RingId> orphaned_in(const Session& session) {
   return ring != nullptr ? std::optional(*ring) : std::nullopt;
 }
 
+// Assigns a field of the session and updates the digests. It leaves the indexes to the caller.
+template <typename Field>
+void assign_field(Session& session, Field& field, const Field& value, std::uint64_t& table_digest) {
+  table_digest -= digest_of(session);
+  field = value;
+  session.digest = digest_of_life(session);
+  table_digest += digest_of(session);
+}
+
 }  // namespace
 
 std::uint64_t reply_digest(SessionId session, const Reply& reply) {
@@ -452,10 +461,7 @@ void SessionTable::set_host(SessionId id, const Host& host) {
   Session& session = sessions_.at(id);
   if (session.host == host) return;
   // No index depends on the host.
-  digest_ -= digest_of(session);
-  session.host = host;
-  session.digest = digest_of_life(session);
-  digest_ += digest_of(session);
+  assign_field(session, session.host, host, digest_);
 }
 
 void SessionTable::remove(SessionId id) {
@@ -554,10 +560,7 @@ void SessionTable::deserialize_lease_states(base::ByteReader& in) {
     const auto count = counts_by_lease_.find(session.lease_state.length);
     if (--count->second == 0) counts_by_lease_.erase(count);
     ++counts_by_lease_[lease_state.length];
-    digest_ -= digest_of(session);
-    session.lease_state = lease_state;
-    session.digest = digest_of_life(session);
-    digest_ += digest_of(session);
+    assign_field(session, session.lease_state, lease_state, digest_);
   }
 }
 
