@@ -192,6 +192,9 @@ class Table {
   // By generation: what a session that was resumed is to be told again.
   std::vector<Standing> standing_of(SessionId session) const;
 
+  // The number of barriers and outcomes that standing_of() visits.
+  std::size_t count_of(SessionId session) const;
+
   // All who take part, are owed an outcome, or were told of a use that others have not heard of;
   // sorted.
   std::vector<SessionId> sessions() const;

@@ -150,6 +150,11 @@ std::vector<SessionId> Table::sessions() const {
   return sessions;
 }
 
+std::size_t Table::count_of(SessionId session) const {
+  const auto record = sessions_.find(session);
+  return record == sessions_.end() ? 0 : record->second.at.size() + record->second.owed.size();
+}
+
 std::vector<Standing> Table::standing_of(SessionId session) const {
   std::vector<Standing> standings;
   const auto record = sessions_.find(session);

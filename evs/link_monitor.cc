@@ -73,7 +73,8 @@ std::int64_t LinkMonitor::Peer::overdue_slots(Duration now) const {
 // A busy node sends its heartbeats late. If that counted as a loss, the node with the most clients
 // would be blamed whenever load slows the whole ring.
 std::uint64_t LinkMonitor::Peer::history(Duration now) const {
-  const bool is_excused = is_under_load && std::popcount(delays) <= kDelayedSlotsMax;
+  const bool is_excused = is_under_load && std::popcount(delays) <= kDelayedSlotsMax &&
+                          !MUTANT("late_heartbeats_count_as_loss");
   return aged(arrivals | (is_excused ? delays : 0), overdue_slots(now));
 }
 
@@ -222,7 +223,8 @@ bool LinkMonitor::is_lossy(Duration now, base::NodeId node) const {
 bool LinkMonitor::has_recovered(Duration now, base::NodeId node) const {
   const Peer* peer = find(node);
   const LinkReport* report = peer != nullptr ? peer->report_on(config_.self) : nullptr;
-  if (report == nullptr || peer->overdue_slots(now) > 0) return false;
+  if (report == nullptr || peer->overdue_slots(now) > 0 || MUTANT("link_never_recovers"))
+    return false;
   const std::uint64_t outage = longest_run(~peer->arrivals);
   const std::uint64_t others = ~peer->arrivals & ~outage;
   const int observed = std::popcount(outage & (aged(1, peer->slots) - 1));

@@ -39,8 +39,8 @@ void Backlog::offer(Instant now, evs::Event&& event) {
 }
 
 void Backlog::finish_turn(Instant now) {
-  const bool ignores_ring = age(now) > token_timeout_;
-  while (!empty() && (has_time(false) || ignores_ring)) apply_next(now);
+  const bool takes_all = ignores_ring(now);
+  while (!empty() && (has_time(false) || takes_all)) apply_next(now);
   slice_end_.reset();
   slice_used_ = false;
 }

@@ -28,6 +28,7 @@ class Backlog {
   // Applies waiting events for the rest of this turn's slice, and ends the slice. After a whole
   // token time-out it applies all of them, and so ignores the ring [safety rule 120].
   void finish_turn(Instant now);
+  bool ignores_ring(Instant now) const { return age(now) > token_timeout_; }
 
   void add(Instant now, evs::Event&& event);
   bool empty() const { return entries_.empty(); }

@@ -156,6 +156,7 @@ void Daemon::handle_evidence(Instant now, const evs::TokenEvidence* evidence) {
   clients_.review(now);
   report_results(now);
   clients_.advance(now);
+  if (clients_.has_work_left(now)) results_left_at_ = now.boot;
   instances_.follow_format(replica_);
   instances_.watch_readers(now,
                            [this](ConnectionId id) { return clients_.instances().reading(id); });

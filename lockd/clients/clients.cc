@@ -410,8 +410,7 @@ std::size_t Clients::work_of(const Effect& outcome) {
   if (replied != nullptr && replica_.table() != nullptr &&
       (replied->reply.status == Status::arrived ||
        replied->reply.status == Status::already_answered)) {
-    return std::max<std::size_t>(1,
-                                 replica_.table()->barriers().standing_of(replied->session).size());
+    return std::max<std::size_t>(1, replica_.table()->barriers().count_of(replied->session));
   }
   const auto* resumed = std::get_if<Resumed>(&outcome);
   const SessionSlot* slot = resumed != nullptr ? slots_.find(resumed->session) : nullptr;
@@ -466,8 +465,8 @@ void Clients::on(Instant now, const Replied& replied) {
 }
 
 void Clients::on(Instant now, const Unsearched& unsearched) {
-  if (slots_.find_attached(unsearched.session, unsearched.generation) == nullptr) return;
-  waits_.search(now, unsearched.wait);
+  const SessionSlot* slot = slots_.find_attached(unsearched.session, unsearched.generation);
+  if (slot != nullptr) waits_.search(now, *slot, unsearched.wait);
 }
 
 bool Clients::is_for_house(SessionId id) const {
@@ -495,11 +494,13 @@ void Clients::review(Instant now) {
     const std::uint64_t replacements = replica_.tables_replaced();
     if (std::exchange(reviewed_replacements_, replacements) != replacements ||
         MUTANT("every_epoch_visits_waiters")) {
-      recheck_waiting_ = true;
+      last_rechecked_ = SessionId{};
     }
     rights_.review(now);
     sessions_.review(now);
     http_calls_.review();
+  } else {
+    sessions_.continue_review(now);
   }
   const std::uint64_t restrictions = replica_.table()->lockspaces().restrictions();
   if (std::exchange(reviewed_restrictions_, restrictions) != restrictions) new_rules_ = true;
@@ -529,12 +530,30 @@ void Clients::advance(Instant now) {
     if (slot != nullptr && slot->phase == SessionSlot::Phase::attached)
       barriers_.tell_all(now, *slot);
   }
-  if (!std::exchange(recheck_waiting_, false)) return;
-  slots_.for_each([&](SessionSlot& slot) {
-    if (slot.phase != SessionSlot::Phase::attached) return;
+  if (!sessions_.is_reviewing()) recheck_waiting(now);
+}
+
+// A table that was loaded has no results to report, so the answers are read from its state.
+void Clients::recheck_waiting(Instant now) {
+  for (std::size_t work = 0; last_rechecked_;) {
+    if (work >= config_.sessions_per_step && !MUTANT("waiters_rechecked_in_one_step") &&
+        !MUTANT("every_epoch_visits_waiters"))
+      return;
+    const auto next = slots_.all().upper_bound(*last_rechecked_);
+    if (next == slots_.all().end()) return last_rechecked_.reset();
+    last_rechecked_ = next->first;
+    SessionSlot& slot = *slots_.find(next->first);
+    ++work;
+    if (slot.phase != SessionSlot::Phase::attached) continue;
+    work += slot.open_requests() + replica_.table()->barriers().count_of(slot.id);
     requests_.tell_waiting(now, slot);
     barriers_.tell_all(now, slot);
-  });
+  }
+}
+
+bool Clients::has_work_left(Instant now) const {
+  return (sessions_.is_reviewing() && replica_.table() != nullptr) ||
+         (last_rechecked_ && may_tell(now) && replica_.tokens_reserved());
 }
 
 std::optional<base::Duration> Clients::next_timeout() const {

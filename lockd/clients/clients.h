@@ -78,6 +78,9 @@ class Clients {
   // Does the work that the outcomes have unblocked. Call it after reporting them.
   void advance(Instant now);
 
+  // Whether review() or advance() has stopped at its budget, and must be called again at once.
+  bool has_work_left(Instant now) const;
+
   void handle_timeout(Instant now);
   std::optional<base::Duration> next_timeout() const;
 
@@ -140,6 +143,7 @@ class Clients {
   void on(Instant now, const HttpApplied& applied) { http_calls_.on(now, applied); }
   bool is_for_house(SessionId session) const;
   void tell_rights(Instant now);
+  void recheck_waiting(Instant now);
 
   SessionsConfig config_;
   SessionsStatistics statistics_;
@@ -178,8 +182,8 @@ class Clients {
   std::uint64_t reviewed_version_ = 0;
   std::uint64_t reviewed_replacements_ = 0;
   std::uint64_t reviewed_restrictions_ = 0;
-  bool recheck_waiting_ = false;
-  MemberSetPtr rules_of_;   // The member set from which the rules were last read.
+  std::optional<SessionId> last_rechecked_;  // It is set while recheck_waiting() has work left.
+  MemberSetPtr rules_of_;                    // The member set from which the rules were last read.
   bool new_rules_ = false;  // The rules changed since cached locks were last returned.
   bool told_serving_ = false;
   std::optional<base::Duration> next_sweep_;

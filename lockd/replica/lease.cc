@@ -65,6 +65,7 @@ void OrphanWaits::set_length(const Mark& mark, base::Duration length) {
   const auto found = waits_.find(mark);
   if (found == waits_.end()) return;
   Wait& wait = found->second;
+  if (wait.length == length) return;
   const bool was_pending = pending_.erase({wait.end(), mark}) > 0;
   wait.length = length;
   if (was_pending) pending_.emplace(wait.end(), mark);

@@ -144,7 +144,25 @@ void LockspaceRules::depart(const std::vector<Processor>& failed, Effects& effec
     tell_lockspace(name, effects);
     barrier_rules_.change_members(name, failed, effects);
   }
+  note_dead_sessions();
   recover_members(effects);
+}
+
+// Freeing a million locks takes seconds. So a dead session delays the recovery of its node only if
+// it has locks in a lockspace that the node had joined [safety rule 59].
+void LockspaceRules::note_dead(const Session& session) {
+  if (!has(feature::purges_in_turn) || session.lease_state.chosen) return;
+  const auto has_locks = [&](const std::string& name) {
+    ++work_.others;
+    return state_.locks().holds_in(session.id, base::bytes_of(name));
+  };
+  if (std::ranges::any_of(lockspaces_.gone_from(session.at), has_locks) &&
+      !MUTANT("dead_session_keeps_no_slot"))
+    lockspaces_.keep(session.at, session.id);
+}
+
+void LockspaceRules::note_dead_sessions() {
+  for (const SessionId id : state_.session_table().dead()) note_dead(*state_.find(id));
 }
 
 // From kFormatOfShares on. What sessions of earlier lives of the node have left in its lockspaces
@@ -214,7 +232,8 @@ std::optional<RingId> LockspaceRules::ring_of_later_orphans() const {
 // way.
 bool LockspaceRules::is_waited_for(const Processor& gone) {
   if (MUTANT("lockspace_recovered_too_early")) return false;
-  if (state_.session_table().left_any(gone, ring_of_later_orphans())) return true;
+  const bool counts_dead = !has(feature::purges_in_turn) || MUTANT("recovery_waits_for_any_purge");
+  if (state_.session_table().left_any(gone, ring_of_later_orphans(), counts_dead)) return true;
   while (const std::optional<SessionId> keeper = lockspaces_.keeper_of(gone)) {
     const Session* session = state_.find(*keeper);
     if (session && !session->bequeathed() && state_.locks().count_of(*keeper) > 0) return true;

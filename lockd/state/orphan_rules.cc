@@ -16,6 +16,7 @@ void OrphanRules::on(const Step& step, const DropOrphans& drop) {
   bool permitted = true;
   const SessionTable& sessions = state_.session_table();
   std::vector<SessionId> closed(sessions.bequeathed().begin(), sessions.bequeathed().end());
+  work_.others += sessions.orphans().size();
   std::ranges::copy_if(sessions.orphans(), std::back_inserter(closed),
                        [&](SessionId id) { return state_.find(id)->awaits_node(); });
   for (const SessionId id : closed) {

@@ -333,9 +333,13 @@ const std::set<SessionId>& SessionTable::failures_of_user(base::NodeId node,
   return sessions_at(failures_per_user_, {node, uid});
 }
 
-bool SessionTable::left_any(const Processor& at, const std::optional<RingId>& except) const {
+bool SessionTable::left_any(const Processor& at, const std::optional<RingId>& except,
+                            bool counts_dead) const {
   const auto rings = left_.find(at);
-  return rings != left_.end() && (!except || rings->second.size() > rings->second.count(except));
+  return rings != left_.end() && std::ranges::any_of(rings->second, [&](const auto& one) {
+           const std::optional<RingId>& orphaned_in = one.first;
+           return orphaned_in ? orphaned_in != except : counts_dead;
+         });
 }
 
 const std::set<SessionId>& SessionTable::left_with_chosen_lease(const Processor& at) const {

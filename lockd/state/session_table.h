@@ -318,7 +318,8 @@ class SessionTable {
   // Returns whether any orphaned or dead session remains that the daemon `at` served last. It
   // ignores sessions that were orphaned in the ring `except`, and sessions that chose their lease,
   // which the next function lists.
-  bool left_any(const Processor& at, const std::optional<RingId>& except = std::nullopt) const;
+  bool left_any(const Processor& at, const std::optional<RingId>& except = std::nullopt,
+                bool counts_dead = true) const;
   const std::set<SessionId>& left_with_chosen_lease(const Processor& at) const;
 
   // The longest lease of any session, or zero.

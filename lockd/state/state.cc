@@ -341,6 +341,7 @@ void State::end_session(const Session& session, SessionEnded::Reason reason, dlm
   const bool leaves_nothing =
       session.lease_state.revoked && !MUTANT("revoked_session_leaves_orphans");
   sessions_.kill(session.id, leaves_nothing ? dlm::Ending::purged : how);
+  Rules(*this).lockspaces().note_dead(session);
 }
 
 void State::close_session(const Session& session, Close::Cause cause, Effects& effects) {
@@ -411,6 +412,7 @@ void State::begin_membership(const MemberSet& set,
     locks_.draw_token();
   if (is_new_table) Rules(*this).retention().close_retaining_lockspaces();
   Rules(*this).retention().forget_stops_of_former_members();
+  if (!MUTANT("new_format_forgets_dead_sessions")) Rules(*this).lockspaces().note_dead_sessions();
 }
 
 void State::on(const Step&, const ChangeMembers& change) {

@@ -45,6 +45,7 @@ CHECKERS = {
     "state_quorum_ignored": "group CHOICE", "state_resumes_at_once": "group RETURN",
     "members_identified_by_pid": "group END", "member_reads_without_limit": "group BUFFER",
     "state_donor_not_replaced": "group LIVE",
+    "losses_in_one_step": "STEP",
     "every_epoch_visits_waiters": "STEP", "deliveries_without_budget": "STEP", "close_visits_all_sessions": "STEP",
 }
 

@@ -212,7 +212,8 @@ void LockChecker::Impl::check_recovered(const Applied& applied) {
       const Session& session = sessions_[name.session];
       // Whoever was closed there since then has left behind what its node keeps for others.
       const bool since_then = session.attached_by >= since || session.ended_by >= since;
-      if (!lock.held || session.at != processor || since_then) continue;
+      // The locks of an ended session count only in a joined lockspace, which left_of() checks.
+      if (!lock.held || session.at != processor || since_then || session.ended) continue;
       report("SPACE", text(applied.at) + base::to_string(processor) + " is recovered by " +
                           text(applied.place) + ", but " + text(name) + " of it is held");
       break;

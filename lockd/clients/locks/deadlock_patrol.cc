@@ -16,11 +16,13 @@ constexpr base::Duration kRestForEachLook = std::chrono::microseconds(10);
 
 }  // namespace
 
-void DeadlockPatrol::add(Instant now, const dlm::Wait& wait) {
-  if (waits_.size() >= kWaitsMax || !pending_.emplace(wait.lock.session, wait.request).second)
-    return;
+void DeadlockPatrol::add(Instant now, const dlm::Wait& wait, std::uint32_t uid) {
+  if (MUTANT("users_share_deadlock_searches")) uid = 0;
+  const auto own = waits_.find(uid);
+  if (own != waits_.end() && own->second.size() >= kWaitsMax) return;
+  if (!pending_.emplace(wait.lock.session, wait.request).second) return;
   if (waits_.empty()) next_ = std::max(next_, now.boot + kFirst);
-  waits_.push_back(wait);
+  waits_[uid].push_back(wait);
 }
 
 std::optional<base::Duration> DeadlockPatrol::due() const {
@@ -29,8 +31,12 @@ std::optional<base::Duration> DeadlockPatrol::due() const {
 
 std::optional<dlm::Deadlock> DeadlockPatrol::search(Instant now, const dlm::Table& table) {
   if (waits_.empty() || now.boot < next_) return std::nullopt;
-  const dlm::Wait wait = waits_.front();
-  waits_.pop_front();
+  auto turn = waits_.upper_bound(last_user_);
+  if (turn == waits_.end()) turn = waits_.begin();
+  last_user_ = turn->first;
+  const dlm::Wait wait = turn->second.front();
+  turn->second.pop_front();
+  if (turn->second.empty()) waits_.erase(turn);
   pending_.erase({wait.lock.session, wait.request});
   std::size_t looks = kLooksMax;
   dlm::Deadlock found;
@@ -38,7 +44,7 @@ std::optional<dlm::Deadlock> DeadlockPatrol::search(Instant now, const dlm::Tabl
   next_ = now.boot + std::max(kFirst, static_cast<int>(kLooksMax - looks) * kRestForEachLook);
   if (searched != dlm::Searched::deadlock) return std::nullopt;
   // Until the order has heard of it the ring may open by itself, and another one be there.
-  if (!MUTANT("patrol_searches_once")) add(now, wait);
+  if (!MUTANT("patrol_searches_once")) add(now, wait, last_user_);
   return found;
 }
 

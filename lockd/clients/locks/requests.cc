@@ -469,7 +469,7 @@ Requests::Next Requests::on(Instant now, SessionSlot& slot, const Reply& reply) 
     waits_.begin(now, slot, request, wanted);
     const bool retry = slot.repeats_up_to && request <= *slot.repeats_up_to;
     if (retry && !MUTANT("retried_wait_not_searched"))
-      search_again(now, {{slot.id, lock}, request});
+      search_again(now, slot, {{slot.id, lock}, request});
     if (tries) return {};  // For a right that is on its way back, no longer.
   }
   if (status == Status::deadlock) news_.repeat_deadlock(now, slot, request);
@@ -570,30 +570,31 @@ void Requests::answer_from_table(Instant now, SessionSlot& slot, RequestId reque
   if (result.status != Status::already_answered) ++statistics_.told_from_table;
   if (result.status == Status::queued) {
     waits_.begin(now, slot, request, wanted);
-    search_again(now, {{slot.id, wanted.lock}, request});
+    search_again(now, slot, {{slot.id, wanted.lock}, request});
   }
   answer_wait(now, slot, result, wanted.lock);
 }
 
 // That its search was not finished may have been told to another daemon, or to nobody.
-void Requests::search_again(Instant now, const dlm::Wait& wait) {
+void Requests::search_again(Instant now, const SessionSlot& slot, const dlm::Wait& wait) {
   if (MUTANT("sessions_search_forgotten")) return;
-  if (replica_.table()->has(feature::shares)) waits_.search(now, wait);
+  if (replica_.table()->has(feature::shares)) waits_.search(now, slot, wait);
 }
 
 void Requests::tell_waiting(Instant now, SessionSlot& slot) {
   // The table may have queued these too. It then repeats its answer, but not that a search is due.
   for (const auto& [request, body] : slot.unanswered) {
     const RequestId lock = lock_meant(body, request);
-    if (lock != RequestId{}) search_again(now, {{slot.id, lock}, request});
+    if (lock != RequestId{}) search_again(now, slot, {{slot.id, lock}, request});
   }
   statistics_.waits_visited += slot.waiting.size();
+  const State& table = *replica_.table();
   // An answer can close the connection, but changes no other entry.
   for (auto next = slot.waiting.begin(); next != slot.waiting.end();) {
     const auto [request, wanted] = *next++;
-    const auto view = replica_.table()->find_lock(slot.id, wanted.lock);
+    const auto view = table.find_lock(slot.id, wanted.lock);
     if (view && view->waiting && view->request == request) {
-      search_again(now, {{slot.id, wanted.lock}, request});
+      search_again(now, slot, {{slot.id, wanted.lock}, request});
       continue;
     }
     waits_.end(slot, request);

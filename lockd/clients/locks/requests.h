@@ -130,7 +130,7 @@ class Requests {
                   const Release* release);
   void answer_from_table(Instant now, SessionSlot& slot, RequestId request, WantedLock wanted);
   void answer_wait(Instant now, SessionSlot& slot, const Reply& result, RequestId lock);
-  void search_again(Instant now, const dlm::Wait& wait);
+  void search_again(Instant now, const SessionSlot& slot, const dlm::Wait& wait);
   std::string advice_on(Instant now, const SessionSlot& slot, const Command::Body& asked,
                         Status status);
 

@@ -30,7 +30,9 @@ class Waits {
   void begin_again(const SessionSlot& slot);
 
   // The search for a deadlock with this wait was not finished.
-  void search(Instant now, const dlm::Wait& wait) { patrol_.add(now, wait); }
+  void search(Instant now, const SessionSlot& slot, const dlm::Wait& wait) {
+    patrol_.add(now, wait, slot.uid);
+  }
 
   // A wait that has timed out. Each is returned once.
   struct Due {

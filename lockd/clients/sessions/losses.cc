@@ -45,8 +45,9 @@ LostLocks Losses::held_locks(const SessionSlot& slot) const {
 
   // The client does not rely on a grant that it has not heard of, or has released.
   const auto leave_out = [&](RequestId request) {
+    if (held.count == 0) return;
     const auto view = table->find_lock(slot.id, request);
-    if (!view || !view->granted || held.count == 0) return;
+    if (!view || !view->granted) return;
     --held.count;
     std::erase_if(held.named, [&](const auto& lock) { return lock.token == view->token; });
   };

@@ -286,8 +286,33 @@ void Sessions::lose(Instant now, SessionId id, std::string_view why, protocol::L
 void Sessions::review(Instant now) {
   std::vector<SessionId> all;
   for (const auto& [id, slot] : slots_.all()) all.push_back(id);
-  for (const SessionId id : all) review_slot(now, *slots_.find(id));
+  unreviewed_.clear();
+  std::size_t work = 0;
+  for (const SessionId id : all) {
+    SessionSlot& slot = *slots_.find(id);
+    // An orphan is resumed at once, because its lease is running out.
+    const Session* session = replica_.table()->find(id);
+    const bool stays = session != nullptr && !session->ended() &&
+                       (session->orphaned() ? slot.connection.has_value() : session->at == self_);
+    if (!stays && work >= config_.sessions_per_step && !MUTANT("losses_in_one_step")) {
+      leases_.review(now, slot);
+      unreviewed_.push_back(id);
+      continue;
+    }
+    work += stays ? 0 : 1 + slot.open_requests();
+    review_slot(now, slot);
+  }
   detach_ghosts(now);
+}
+
+// These slots are not renewed while they wait, because every renewal consults the table.
+void Sessions::continue_review(Instant now) {
+  for (std::size_t work = 0; work < config_.sessions_per_step && !unreviewed_.empty();) {
+    SessionSlot* slot = slots_.find(unreviewed_.back());
+    unreviewed_.pop_back();
+    work += 1 + (slot != nullptr ? slot->open_requests() : 0);
+    if (slot != nullptr) review_slot(now, *slot);
+  }
 }
 
 // Whether the table shows the session as this slot has it.

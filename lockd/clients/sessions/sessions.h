@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <functional>
 #include <string_view>
+#include <vector>
 
 #include "liblock/protocol/messages.h"
 #include "lockd/clients/connections/connections.h"
@@ -45,8 +46,11 @@ class Sessions {
   // Null, unless the client is here and has its session again: then it can hear what it missed.
   SessionSlot* on(Instant now, const Resumed& resumed);
 
-  // Brings the slots in line with the table [safety rule 7].
+  // Brings the slots in line with the table [safety rule 7]. It ends only as many sessions as
+  // one turn's budget allows, and leaves the others to continue_review().
   void review(Instant now);
+  void continue_review(Instant now);
+  bool is_reviewing() const { return !unreviewed_.empty(); }
 
   // The order knows the session no more.
   void lose_ended(Instant now, SessionId id);
@@ -84,6 +88,7 @@ class Sessions {
   SessionsStatistics& statistics_;
   std::function<Secret()> draw_secret_;
   SessionId last_swept_{};
+  std::vector<SessionId> unreviewed_;
 };
 
 }  // namespace lockd

@@ -223,10 +223,6 @@ OpenNumber Slots::open_again(Instant now, OpenNumber number) {
   return open(now, end_open(number));
 }
 
-void Slots::for_each(const std::function<void(SessionSlot&)>& look) {
-  for (auto& [id, slot] : slots_) look(slot);
-}
-
 void Slots::check_invariants() const {
   std::map<std::uint32_t, std::size_t> of_user;
   std::size_t impatient = 0;

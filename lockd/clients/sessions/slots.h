@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 
@@ -85,9 +84,6 @@ class Slots {
   const std::map<SessionId, SessionSlot>& all() const { return slots_; }
   std::size_t size() const { return slots_.size(); }
   std::size_t count_of(std::uint32_t uid) const;
-
-  // Visits every slot. The visitor must not release any.
-  void for_each(const std::function<void(SessionSlot&)>& look);
 
   // For tests and simulation: fails a CHECK if an invariant is violated.
   void check_invariants() const;

@@ -44,7 +44,7 @@ TEST_CASE("the patrol finds a deadlock of many, after a while") {
   dlm::Table table = ring_of(5000);
   DeadlockPatrol patrol;
   CHECK_FALSE(patrol.due());
-  patrol.add(at(1s), wait_of(5000));
+  patrol.add(at(1s), wait_of(5000), 0);
   REQUIRE(patrol.due());
   CHECK_FALSE(patrol.search(at(1s), table));
   const auto found = patrol.search(at(*patrol.due()), table);
@@ -63,8 +63,8 @@ TEST_CASE("the longer a search was, the longer the patrol rests, and it never ha
   const dlm::Table table = ring_of(2000);
   const auto rest_after = [&](std::uint64_t owner) {
     DeadlockPatrol patrol;
-    patrol.add(at(0s), wait_of(owner));
-    patrol.add(at(0s), wait_of(1));
+    patrol.add(at(0s), wait_of(owner), 0);
+    patrol.add(at(0s), wait_of(1), 0);
     const base::Duration begin = *patrol.due();
     patrol.search(at(begin), table);
     return *patrol.due() - begin;
@@ -74,10 +74,21 @@ TEST_CASE("the longer a search was, the longer the patrol rests, and it never ha
 
   const dlm::Table nobody_waits;
   DeadlockPatrol patrol;
-  for (std::uint64_t i = 1; i <= DeadlockPatrol::kWaitsMax + 5; ++i) patrol.add(at(0s), wait_of(i));
+  for (std::uint64_t i = 1; i <= DeadlockPatrol::kWaitsMax + 5; ++i)
+    patrol.add(at(0s), wait_of(i), 0);
   std::size_t searched = 0;
   for (; patrol.due(); ++searched) patrol.search(at(*patrol.due()), nobody_waits);
   CHECK(searched == DeadlockPatrol::kWaitsMax);
+}
+
+TEST_CASE("a user with many waits does not delay the search for another user's deadlock") {
+  const dlm::Table table = ring_of(100);
+  DeadlockPatrol patrol;
+  for (std::uint64_t i = 1; i <= DeadlockPatrol::kWaitsMax; ++i)
+    patrol.add(at(0s), wait_of(1000 + i), 1);
+  patrol.add(at(0s), wait_of(100), 2);
+  CHECK_FALSE(patrol.search(at(*patrol.due()), table));
+  CHECK(patrol.search(at(*patrol.due()), table));
 }
 
 }  // namespace

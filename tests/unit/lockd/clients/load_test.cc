@@ -159,6 +159,33 @@ TEST_CASE("a ring change visits no waiting request of a table that continues") {
   CHECK(cluster.statistics().waits_visited == 0);
 }
 
+TEST_CASE("a loaded table is compared with the waiting requests in steps") {
+  LoadedCluster cluster;
+  cluster.open(1, kBystander, 9).acquire("shared");
+  cluster.flood();
+  cluster.form({0});
+  cluster.form({1, 2});
+  cluster.form_all();
+  // Resuming visits each request once, and the comparison visits it again.
+  CHECK(cluster.statistics().waits_visited <= 9 * kLocksOfSession);
+  CHECK(cluster.daemon(0).next_timeout() <= cluster.now.boot);
+  cluster.pass(100ms);
+  CHECK(cluster.statistics().waits_visited > 9 * kLocksOfSession);
+}
+
+TEST_CASE("every session that a loaded table lacks is lost, although that takes several turns") {
+  LoadedCluster cluster;
+  cluster.open(1, kBystander, 9).acquire("shared");
+  cluster.flood();
+  cluster.form({0});
+  cluster.form({1, 2});
+  cluster.pass(10s);
+  cluster.form_all();
+  cluster.pass(100ms);
+  for (Client* client : cluster.greedy) CHECK(client->next<protocol::Lost>());
+  CHECK(cluster.daemon(0).clients().sessions() == 0);
+}
+
 TEST_CASE("connections without a Hello are closed in steps, and none is left out") {
   LoadedCluster cluster;
   const SessionsConfig config;

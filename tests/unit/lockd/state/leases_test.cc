@@ -138,6 +138,38 @@ TEST_CASE("a long lease delays the recovery of only the lockspaces that it uses 
   CHECK(is_recovered("joined"));
 }
 
+TEST_CASE("a slot waits only for the dead locks in joined lockspaces [safety rule 59]") {
+  for (const Format format : {Format{12}, kNewestFormat}) {
+    for (const std::string joined : {"journal", "default"}) {
+      for (const bool closes_first : {false, true}) {
+        CAPTURE(format);
+        CAPTURE(joined);
+        CAPTURE(closes_first);
+        LeaseBench bench(format);
+        Client mount = bench.client(kOne, 1, 0);
+        Client survivor = bench.client(kTwo, 1, 0);
+        bench.join(mount, joined);
+        bench.join(survivor, joined);
+        Client large = bench.client(kOne, 2);
+        for (std::size_t i = 0; i < 4 * StateLimits().purge_step; ++i)
+          bench.acquire(large, std::to_string(i));
+        if (closes_first) bench.apply(kOne, Close{large.session, large.generation});
+        bench.activate(format, {{kOne, ring(1)}});
+        for (const Mark& mark : bench.state.orphans()) bench.apply(kTwo, Expire{mark});
+        if (format != kNewestFormat) bench.activate(kNewestFormat);
+        bench.apply(kTwo, Purge{});
+        bench.resume(kTwo, survivor, 2);  // This looks for recovered slots too.
+
+        REQUIRE(bench.state.locks().count_of(large.session) > 0);
+        CHECK(bench.state.lockspaces().find(joined)->gone.empty() == (joined == "journal"));
+        REQUIRE(bench.reload());
+        while (bench.state.purge_pending()) bench.apply(kTwo, Purge{});
+        CHECK(bench.state.lockspaces().find(joined)->gone.empty());
+      }
+    }
+  }
+}
+
 // Node 1 was cut off while two programs held locks, and has joined again in a new slot.
 struct ReturnedBench : LeaseBench {
   explicit ReturnedBench(Format format) : LeaseBench(format) {
