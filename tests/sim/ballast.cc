@@ -33,7 +33,9 @@ void Ballast::scale_down(lockd::DaemonConfig& config) {
   config.replica.replay_step = 32;
   config.replica.housekeeping_under_way = 32;
   config.replica.digest_interval = 256;
+  // The slow token clock of other runs suits only their small ranges.
   config.replica.token_range = lockd::kTokenRangeOfSets;
+  config.replica.token_clock = lockd::ReplicaConfig().token_clock;
   config.sessions.sessions_per_step = 16;
   config.results_per_turn = 64;
 }

@@ -9,16 +9,24 @@ namespace sim {
 
 namespace {
 
-std::set<std::string> taken_by_programs(const lockd::State& table) {
+std::set<std::string> taken_by_programs(const lockd::State& table,
+                                        const std::optional<Ballast>& ballast) {
   constexpr std::size_t kAll = std::numeric_limits<std::uint32_t>::max();
   std::set<std::string> taken;
-  for (const auto& [id, session] : table.sessions()) {
-    if (!session.is_of_client()) continue;
-    const bool runs = session.attached() || session.unattached();
-    for (const dlm::LockView& lock : table.locks_of(id, kAll)) {
+  const auto add = [&](const lockd::Session* session) {
+    if (session == nullptr || !session->is_of_client()) return;
+    const bool runs = session->attached() || session->unattached();
+    for (const dlm::LockView& lock : table.locks_of(session->id, kAll)) {
       if (lock.granted && lock.mode != dlm::Mode::nl && (runs || lock.orphan))
         taken.emplace(base::text_of(lock.on.resource));
     }
+  };
+  if (ballast) {
+    // The ballast's own locks are too many to visit after every command.
+    for (const base::SessionId id : ballast->other_sessions()) add(table.find(id));
+    for (const auto& [id, session] : table.http_sessions().all()) add(table.find(id));
+  } else {
+    for (const auto& [id, session] : table.sessions()) add(&session);
   }
   for (const auto& [id, hold] : table.minimum_holds().all()) {
     for (const dlm::LockView& lock : table.locks_of(id, 1))
@@ -40,7 +48,7 @@ void World::begin_http() {
 
 void World::read_http(const lockd::Command::Body* command, const lockd::State& state,
                       const lockd::Effects& effects, Applied& applied) {
-  OrderedHttp http{.taken = taken_by_programs(state)};
+  OrderedHttp http{.taken = taken_by_programs(state, ballast_)};
   for (const lockd::Effect& effect : effects) {
     const auto* ended = std::get_if<lockd::SessionEnded>(&effect);
     if (ended != nullptr && ended->at.incarnation == lockd::kNoDaemon &&

@@ -207,7 +207,7 @@ void Machine::start(Duration true_time) {
       config.results_per_turn = options_.backlogs.results_per_turn;
     }
     if (options_.has_ballast) Ballast::scale_down(config);
-    life_->work = WorkChecker(options_.has_ballast ? Ballast::kScale : 1);
+    life_->work = WorkChecker(options_.has_ballast ? Ballast::kScale : 1, machines_.size());
     life_->daemon.emplace(config, life_->node.self(), disk_.record(), [this] {
       lockd::Secret secret;
       for (auto& byte : secret.bits) byte = static_cast<std::byte>(random_.below(256));
@@ -227,7 +227,8 @@ void Machine::start(Duration true_time) {
 }
 
 std::uint64_t Machine::clock_ceiling(Duration true_time) const {
-  return kSlowTokenClock.ceiling(wall_time(true_time));
+  const auto clock = options_.has_ballast ? lockd::ReplicaConfig().token_clock : kSlowTokenClock;
+  return clock.ceiling(wall_time(true_time));
 }
 
 // As in lockd/shell/disk/saved_table_file.cc. An older version does not know the file.
@@ -602,6 +603,7 @@ void Machine::apply_events(Instant now) {
     is_busy ? backlog.add(now, std::move(*event)) : backlog.offer(now, std::move(*event));
   }
   if (!is_busy) {
+    if (backlog.ignores_ring(now)) life_->work.note_ring_ignored();
     backlog.finish_turn(now);
     life_->busy_until = now.boot + (time_of_work() - began);
   }

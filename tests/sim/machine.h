@@ -181,7 +181,7 @@ class Machine : private evs::TraceSink {
     evs::Node node;
     std::optional<lockd::Daemon> daemon;
     std::optional<lockd::Backlog> backlog;
-    WorkChecker work{1};
+    WorkChecker work{1, 1};
     Duration spent{};       // The time that long steps have taken in this turn.
     Duration busy_until{};  // On the boot clock. No event is applied before.
     std::optional<lockd::MemberSetPtr> policy_of;  // The ring member has the policy of this set.

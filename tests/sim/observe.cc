@@ -87,6 +87,7 @@ std::string members_in_trace(const lockd::Lockspace& lockspace) {
 }  // namespace
 
 void World::on_trace(std::size_t node, const evs::TraceRecord& record) {
+  const Uncounted checking;
   if (record.event == evs::TraceEvent::token_released && machines_[node]->running())
     renewal_checker_.released_token(machines_[node]->processor(), boot_clock(node));
   if (record.event == evs::TraceEvent::message_numbered) {
@@ -112,6 +113,7 @@ void World::on_trace(std::size_t node, const evs::TraceRecord& record) {
 }
 
 void World::on_event(std::size_t node, const evs::Event& event) {
+  const Uncounted checking;
   const base::Processor at = machines_[node]->processor();
   if (const auto* change = std::get_if<evs::ConfigurationChange>(&event)) {
     if (trace_) {
@@ -369,6 +371,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
     if (const auto* opened = std::get_if<lockd::Opened>(&effect)) houses_.erase(opened->session);
   }
   houses_.insert(state.houses().begin(), state.houses().end());
+  if (ballast_ && state.purge_pending()) last_release_at_ = now_;  // Its small steps take seconds.
   for (const dlm::Effect& change : state.changes()) {
     // Session 0 is nobody: what keeps a cold table from granting.
     if (base::value(change.lock.session) == 0 || is_ballast(change.lock.session)) continue;

@@ -15,12 +15,12 @@ namespace {
 using liblock::operations::Revoke;
 
 // Minimum holds and orphans are rare, so they are listed several times.
-std::vector<Revoke> grants_in(const lockd::State& table) {
+std::vector<Revoke> grants_in(const lockd::State& table, const std::optional<Ballast>& ballast) {
   constexpr std::size_t kLooksMax = 16;
   constexpr std::size_t kWeightOfRare = 4;
   std::vector<Revoke> grants;
   const auto add = [&](const dlm::LockView& lock) {
-    if (!lock.granted) return;
+    if (!lock.granted || (ballast && ballast->owns(lock.lock.session))) return;
     const bool rare = lock.orphan || table.minimum_holds().find(lock.lock.session) != nullptr;
     grants.insert(grants.end(), rare ? kWeightOfRare : 1,
                   {lock.lock.session, lock.lock.acquired_by, lock.token});
@@ -51,7 +51,8 @@ void World::revoke() {
   if (client.paused || client.lies || !client.wire().ready() || !machine.running()) return;
   const lockd::State* table = machine.daemon().replica().last_table();
   if (table == nullptr) return;
-  const std::vector<Revoke> grants = leases_random_.chance(1, 4) ? revocations_ : grants_in(*table);
+  const std::vector<Revoke> grants =
+      leases_random_.chance(1, 4) ? revocations_ : grants_in(*table, ballast_);
   if (grants.empty()) return;
   Revoke grant = grants[leases_random_.below(grants.size())];
   revocations_.push_back(grant);

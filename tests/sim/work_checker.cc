@@ -13,6 +13,9 @@ constexpr std::uint64_t kBlocksMax = 4'000'000;
 // One command, such as the close of a session with 512 locks, is not scaled down.
 constexpr std::uint64_t kBlocksOfCommand = 250'000;
 
+// One result can resume a session, which visits up to a 32nd of the waits that a session may have.
+constexpr std::uint64_t kBlocksOfResult = 400'000;
+
 // These are below the cost of a simple loop over the ballast's sessions.
 constexpr std::uint64_t kBlocksOfSmallCommand = 48'000;
 constexpr std::uint64_t kBlocksPerRecord = 500;
@@ -22,11 +25,14 @@ struct Limit {
   std::uint64_t per_session;  // A change of the ring or a load may add this for each local one.
 };
 
+// Applying a departure visits the sessions of the nodes that have left, which can be many nodes.
+constexpr std::uint64_t kBlocksPerSessionInTable = 2000;
+
 // They are in the order of WorkChecker::Call. A time-out can replay a change of the ring.
 constexpr std::array<Limit, 7> kLimits{{{"a request", 0},
                                         {"a hang-up", 0},
                                         {"a time-out", 600},
-                                        {"applying events", 4000},
+                                        {"applying events", 0},
                                         {"reporting results", 600},
                                         {"sending messages", 800},
                                         {"writing to clients", 0}}};
@@ -44,9 +50,10 @@ void WorkChecker::end_command(std::uint64_t records) {
 void WorkChecker::end_turn(base::Instant now, const lockd::Daemon& daemon) {
   const lockd::Replica& replica = daemon.replica();
   const lockd::ReplicaStatistics& counts = replica.statistics();
-  const Stage stage{replica.phase(), replica.table_version(),
-                    counts.activations_in_transition + counts.snapshots_served,
-                    daemon.clients().may_tell(now), daemon.has_dismissed_clients()};
+  const Stage stage{
+      replica.phase(), replica.table_version(),
+      counts.activations_in_transition + counts.saved_tables_used + counts.snapshots_served,
+      daemon.clients().may_tell(now), daemon.has_dismissed_clients()};
   // The chunks that were under way are still delivered while the ring changes.
   is_loading_ = replica.phase() == lockd::ReplicaPhase::loading ||
                 (is_loading_ && replica.phase() == lockd::ReplicaPhase::inactive);
@@ -57,9 +64,15 @@ void WorkChecker::end_turn(base::Instant now, const lockd::Daemon& daemon) {
   event_began_.reset();
   for (std::size_t call = 0; call < longest_.size(); ++call) {
     const std::uint64_t blocks = std::exchange(longest_.at(call), 0);
-    const std::uint64_t limit =
-        kBlocksMax / scale_ + kBlocksOfCommand +
-        (is_change ? kLimits.at(call).per_session * Ballast::kSessionsPerNode : 0);
+    const bool applies = call == static_cast<std::size_t>(Call::events);
+    const bool reports = call == static_cast<std::size_t>(Call::results);
+    // A node that stays behind leaves the ring by design [safety rule 120].
+    if (applies && std::exchange(ignores_ring_, false)) continue;
+    const std::uint64_t per_session =
+        applies ? kBlocksPerSessionInTable * nodes_ : kLimits.at(call).per_session;
+    const std::uint64_t limit = kBlocksMax / scale_ +
+                                (reports ? kBlocksOfResult : kBlocksOfCommand) +
+                                (is_change ? per_session * Ballast::kSessionsPerNode : 0);
     if (blocks <= limit || violation_) continue;
     violation_ = std::string(kLimits.at(call).name) + " executed " + std::to_string(blocks) +
                  " basic blocks, and the limit is " + std::to_string(limit);

@@ -20,7 +20,7 @@ class WorkChecker {
   enum class Call : std::uint8_t { request, hang_up, timeout, events, results, sending, output };
 
   // A daemon whose budgets are divided by `scale` must do that much less.
-  explicit WorkChecker(std::uint64_t scale) : scale_(scale) {}
+  WorkChecker(std::uint64_t scale, std::size_t nodes) : scale_(scale), nodes_(nodes) {}
 
   template <typename Action>
   void measure(Call call, const Action& action) {
@@ -35,6 +35,9 @@ class WorkChecker {
   void begin_event() { event_began_ = blocks_executed(); }
   void end_command(std::uint64_t records);
 
+  // This turn applies a whole backlog that is older than the token time-out, as after a pause.
+  void note_ring_ignored() { ignores_ring_ = true; }
+
   // Judges the calls that one input has caused.
   void end_turn(base::Instant now, const lockd::Daemon& daemon);
 
@@ -45,9 +48,11 @@ class WorkChecker {
   using Stage = std::tuple<lockd::ReplicaPhase, std::uint64_t, std::uint64_t, bool, bool>;
 
   std::uint64_t scale_;
+  std::size_t nodes_;
   std::array<std::uint64_t, static_cast<std::size_t>(Call::output) + 1> longest_{};
   Stage stage_;
   bool is_loading_ = false;
+  bool ignores_ring_ = false;
   std::optional<std::uint64_t> event_began_;
   std::optional<std::string> long_command_;
   std::optional<std::string> violation_;
