@@ -63,6 +63,7 @@ nav:
       - Style: STYLE.md
       - Ring protocol: docs/protocol.md
       - Safety argument: docs/safety.md
+      - Grants for groups: docs/group-grants.md
       - Wire and disk formats: docs/wire.md
       - History files: docs/histories.md
       - Testing: docs/testing.md
