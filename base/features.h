@@ -207,6 +207,10 @@ inline constexpr Feature instance_fencing{13, 12, "confirmations for one instanc
 // Failures belong to machines, and daemons vouch for their own holders [safety rules 129 to 136].
 inline constexpr Feature machines{13, 12, "the options --trust-exits and --members-only"};
 
+// The table lists the copies of a group's state, and decides which may confirm writes
+// (docs/group-grants.md).
+inline constexpr Feature group_grants{13, 12, "lists of a group's copies"};
+
 // The daemon lists the programs that use an outdated library.
 inline constexpr Feature old_clients{1, 12, "lists of outdated clients"};
 

@@ -61,6 +61,7 @@ constexpr bool kIsOfInstances =
     std::is_same_v<Message, protocol::GroupChange> ||
     std::is_same_v<Message, protocol::GroupDelivery> ||
     std::is_same_v<Message, protocol::GroupReceipt> ||
+    std::is_same_v<Message, protocol::GrantVerdict> ||
     std::is_same_v<Message, protocol::VoteState> || std::is_same_v<Message, protocol::KeyChanged>;
 
 }  // namespace

@@ -125,6 +125,10 @@ const base::Feature* feature_of(const protocol::Request& question) {
   }
   if (std::holds_alternative<protocol::OldClientsQuery>(question))
     return &base::feature::old_clients;
+  if (std::holds_alternative<protocol::CopiesQuery>(question) ||
+      std::holds_alternative<protocol::GiveUpCopies>(question)) {
+    return &base::feature::group_grants;
+  }
   if (std::holds_alternative<protocol::LocksQuery>(question)) return &base::feature::keyed_pages;
   return nullptr;
 }

@@ -167,6 +167,10 @@ template <> constexpr std::uint8_t kType<EndColdStart> = 162;
 template <> constexpr std::uint8_t kType<EndSessionWait> = 163;
 template <> constexpr std::uint8_t kType<OldClientsQuery> = 164;
 template <> constexpr std::uint8_t kType<LocksQuery> = 165;
+template <> constexpr std::uint8_t kType<GrantClaim> = 170;
+template <> constexpr std::uint8_t kType<CopyStatus> = 171;
+template <> constexpr std::uint8_t kType<CopiesQuery> = 172;
+template <> constexpr std::uint8_t kType<GiveUpCopies> = 173;
 template <> constexpr std::uint8_t kType<Retention> = 192;
 template <> constexpr std::uint8_t kType<RetainedLocks> = 193;
 template <> constexpr std::uint8_t kType<Ranges> = 194;
@@ -178,6 +182,8 @@ template <> constexpr std::uint8_t kType<GroupReceipt> = 201;
 template <> constexpr std::uint8_t kType<WaitTimes> = 204;
 template <> constexpr std::uint8_t kType<OldClients> = 205;
 template <> constexpr std::uint8_t kType<LocksPage> = 206;
+template <> constexpr std::uint8_t kType<GrantVerdict> = 210;
+template <> constexpr std::uint8_t kType<Copies> = 211;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.
@@ -200,12 +206,15 @@ template <> constexpr std::uint8_t kGrownType<EvsProcessesQuery> = 159;
 template <> constexpr std::uint8_t kGrownType<SetRetention> = 166;
 template <> constexpr std::uint8_t kGrownType<RetentionQuery> = 167;
 template <> constexpr std::uint8_t kGrownType<RestoreSettings> = 168;
+template <> constexpr std::uint8_t kGrownType<GroupEnter> = 169;
 template <> constexpr std::uint8_t kGrownType<Blocks> = 195;
 template <> constexpr std::uint8_t kGrownType<ListPage> = 196;
 template <> constexpr std::uint8_t kGrownType<LockWatched> = 197;
 template <> constexpr std::uint8_t kGrownType<EvsView> = 202;
 template <> constexpr std::uint8_t kGrownType<EvsProcesses> = 203;
 template <> constexpr std::uint8_t kGrownType<Retention> = 207;
+template <> constexpr std::uint8_t kGrownType<GroupView> = 208;
+template <> constexpr std::uint8_t kGrownType<GroupChange> = 209;
 // clang-format on
 
 template <typename Message>
@@ -222,7 +231,8 @@ constexpr std::size_t content_max_of(std::size_t others) {
       std::is_same_v<Message, EvsMulticast> || std::is_same_v<Message, EvsMulticastView> ||
       std::is_same_v<Message, EvsDelivery> || std::is_same_v<Message, EvsDeliveryView> ||
       std::is_same_v<Message, EvsView> || std::is_same_v<Message, GroupSend> ||
-      std::is_same_v<Message, GroupView> || std::is_same_v<Message, GroupDelivery>;
+      std::is_same_v<Message, GroupView> || std::is_same_v<Message, GroupDelivery> ||
+      std::is_same_v<Message, GrantClaim>;
   return long_one ? kEvsFrameBytesMax : others;
 }
 
@@ -270,6 +280,8 @@ static_assert(64 + 3 * kMembersMax * 12 < kResponseBytesMax);
 static_assert(128 + 2 * kViewProcessesMax * (26 + kProcessNameBytesMax) < kEvsFrameBytesMax);
 static_assert(64 + kProcessesMax * (60 + kProcessNameBytesMax + kGroupTitleBytesMax) <
               kResponseBytesMax);
+static_assert(64 + kCopiesPerPage * (80 + kProcessNameBytesMax) < kResponseBytesMax);
+static_assert(GrantClaim::kHeardMax == kViewProcessesMax);
 static_assert(64 + kEvsGroupsMax * sizeof(GroupKey) < kResponseBytesMax);
 static_assert(128 + kEvsGroupsMax * sizeof(GroupKey) + kEvsPayloadBytesMax < kEvsFrameBytesMax);
 static_assert(256 + 3 * kTextBytesMax + kCountersMax * (16 + kTextBytesMax) < kResponseBytesMax);

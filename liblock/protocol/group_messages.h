@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/group_grants.h"
 #include "base/group_ids.h"
 #include "liblock/protocol/evs_messages.h"
 
@@ -24,12 +25,19 @@ struct GroupEnter {
   std::string name;
   base::MemberRole role = base::MemberRole::stateless;
 
+  // The remaining field is sent, and the member understands copy_messages.h.
+  bool detailed = false;
+  base::CopyId copy{};
+
+  bool grown() const { return detailed; }
+
   static void fields(auto& io, auto& v) {
     io("query", v.query);
     io("group", v.group);
     io("pid", v.pid);
     io.text("name", v.name, kProcessNameBytesMax);
     io.word("role", v.role, base::MemberRole::stateless, base::MemberRole::rejoiner);
+    if (io.grown()) io("copy", v.copy);
   }
 
   friend bool operator==(const GroupEnter&, const GroupEnter&) = default;
@@ -90,12 +98,18 @@ struct GroupView {
   std::uint64_t own_number = 0;    // It is set only in the member's first view.
   std::vector<GroupPeer> members;  // They are sorted by id.
 
+  // Every member with a state has a copy id. Only a member with GroupEnter::detailed learns this.
+  bool uses_grants = false;
+
+  bool grown() const { return uses_grants; }
+
   static void fields(auto& io, auto& v) {
     io("id", v.id);
     io("transitional", v.transitional);
     io("epoch", v.epoch);
     io("own_number", v.own_number);
     io.list("members", v.members, kViewProcessesMax);
+    if (io.grown()) io("uses_grants", v.uses_grants);
   }
 
   friend bool operator==(const GroupView&, const GroupView&) = default;
@@ -109,12 +123,16 @@ struct GroupChange {
   bool transitional = false;
   Cause cause = Cause::entered;
   GroupPeer member;
+  bool uses_grants = false;  // See GroupView.
+
+  bool grown() const { return uses_grants; }
 
   static void fields(auto& io, auto& v) {
     io("id", v.id);
     io("transitional", v.transitional);
     io.word("cause", v.cause, Cause::entered, Cause::ended);
     io("member", v.member);
+    if (io.grown()) io("uses_grants", v.uses_grants);
   }
 
   friend bool operator==(const GroupChange&, const GroupChange&) = default;

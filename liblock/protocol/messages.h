@@ -29,6 +29,7 @@
 #include "base/callers.h"
 #include "liblock/protocol/admin_messages.h"
 #include "liblock/protocol/barrier_messages.h"
+#include "liblock/protocol/copy_messages.h"
 #include "liblock/protocol/corosync_messages.h"
 #include "liblock/protocol/evs_messages.h"
 #include "liblock/protocol/group_messages.h"
@@ -197,7 +198,8 @@ using RequestVariant = std::variant<
     ActFor, ProcessId, SetPermissions, RaiseTokens, OutsidersQuery, Revoke, LocksLost, LeasesQuery,
     AgesQuery, HttpOpen, HttpRenew, HttpClose, HttpOperate, HttpPoll, HttpCancel, SetRetention,
     RetentionQuery, RetainedLocksQuery, Recover, ConfirmFencing, RangesQuery, GroupEnter, GroupSend,
-    RestoreSettings, WaitTimesQuery, EndColdStart, EndSessionWait, OldClientsQuery, LocksQuery>;
+    RestoreSettings, WaitTimesQuery, EndColdStart, EndSessionWait, OldClientsQuery, LocksQuery,
+    GrantClaim, CopyStatus, CopiesQuery, GiveUpCopies>;
 
 // ---- Daemon to client ----
 
@@ -306,7 +308,7 @@ using ResponseVariant = std::variant<
     Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys, Names, Margin,
     Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged, Outsiders, LeaseGranted,
     Revoked, Leases, Ages, HttpAnswer, Retention, RetainedLocks, Ranges, GroupView, GroupChange,
-    GroupDelivery, GroupReceipt, WaitTimes, OldClients, LocksPage>;
+    GroupDelivery, GroupReceipt, WaitTimes, OldClients, LocksPage, GrantVerdict, Copies>;
 
 // ---- Any request, and any response ----
 
