@@ -5,6 +5,8 @@ ringlock_library(liblock_protocol SOURCES protocol/codec.cc protocol/messages.cc
 ringlock_library(liblock_group MUTABLE
   SOURCES
     group/choice.cc
+    group/claimant.cc
+    group/contest.cc
     group/control.cc
     group/donor.cc
     group/download.cc
@@ -12,8 +14,10 @@ ringlock_library(liblock_group MUTABLE
     group/events.cc
     group/history.cc
     group/member.cc
+    group/offers.cc
     group/outbox.cc
     group/replica.cc
+    group/roster.cc
     group/synchroniser.cc
   LINKS base)
 

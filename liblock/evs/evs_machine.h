@@ -64,7 +64,7 @@ using EvsEvent = std::variant<KeptDelivery, protocol::EvsConfiguration, EvsWrita
 
 // Only an instance that has sent GroupEnter receives these (liblock/evs/member_connection.h).
 using GroupEvent = std::variant<protocol::GroupView, protocol::GroupChange, protocol::GroupDelivery,
-                                protocol::GroupReceipt>;
+                                protocol::GroupReceipt, protocol::GrantVerdict>;
 
 enum class EvsError : std::uint8_t {
   invalid,  // No group, too many, or a message that is too long.
@@ -141,6 +141,7 @@ class EvsMachine {
 
   // These are for an instance that has sent GroupEnter.
   base::Result<void, EvsError> send(protocol::GroupSend message);
+  void tell(const protocol::Request& request) { say(request); }
   std::optional<GroupEvent> take_group_event();
   std::uint64_t window_used() const { return given_ - taken_; }
 

@@ -113,16 +113,27 @@ void Connection::advance() {
   if (end_) return;
   if (const auto denial = enter_query_ ? machine_.denial(*enter_query_) : std::nullopt) {
     end_ = connection_end_of(*denial);
+    abandon();
     machine_.handle_disconnected();
   } else if (machine_.end()) {
     end_ = connection_end_of(*machine_.end());
+    if (end_->why != ConnectionEnd::Why::disconnected) abandon();
   } else if (!enter_query_ && machine_.open()) {
     if (!machine_.knows(base::feature::group_members))
       return finish(ConnectionEnd::Why::too_old,
                     "this daemon is too old for group members; upgrade it");
+    const bool detailed = machine_.knows(base::feature::group_grants);
+    if (detailed) machine_.tell(protocol::ProcessId{config_.pid});
     enter_query_ = *machine_.question(
-        protocol::GroupEnter{0, config_.group, config_.pid, config_.name, config_.role});
+        protocol::GroupEnter{0, config_.group, config_.pid, config_.name, config_.role, detailed,
+                             detailed ? config_.copy.value_or(base::CopyId{}) : base::CopyId{}});
   }
+}
+
+// A daemon takes an end of file without Close for the end of the member.
+void Connection::abandon() {
+  if (enter_query_ && !MUTANT("abandoned_connection_looks_like_exit"))
+    machine_.tell(protocol::Close{});
 }
 
 void Connection::finish(ConnectionEnd::Why why, std::string advice) {
@@ -147,6 +158,7 @@ void Connection::pump(base::Duration now, Member& member) {
     if (!send(*next)) break;
     member.pop_outgoing();
   }
+  while (const auto request = member.poll_request()) send(*request);
   if (member.poll_exit()) exit();
 }
 
@@ -155,8 +167,11 @@ void Connection::pump(base::Duration now, Member& member) {
 bool Connection::send(const Outgoing& message) {
   const std::uint64_t cost = protocol::group_cost(message.to.size(), message.payload.size());
   CHECK(cost <= protocol::kGroupWindow);
-  if (!has_entered() || exits_ || machine_.window_used() + cost > protocol::kGroupWindow)
-    return false;
+  // The member limits the program's messages to about kGroupWindow. A transfer needs room beyond
+  // that, because they may be paused until it ends.
+  const std::uint64_t window =
+      message.control ? protocol::kGroupWindow * 3 / 2 : protocol::kEvsWindow;
+  if (!has_entered() || exits_ || machine_.window_used() + cost > window) return false;
   const auto guarantee = message.safe ? protocol::Guarantee::safe : protocol::Guarantee::agreed;
   const auto sent =
       message.control || !message.to.empty()
@@ -164,6 +179,10 @@ bool Connection::send(const Outgoing& message) {
           : machine_.multicast(guarantee, std::span(&config_.group, 1), message.payload);
   CHECK(sent || sent.error() != EvsError::invalid);
   return sent.has_value();
+}
+
+void Connection::send(const DaemonRequest& request) {
+  if (!end_) std::visit([this](const auto& one) { machine_.tell(one); }, request);
 }
 
 // A member that has not entered yet leaves after its first view.
@@ -191,6 +210,7 @@ std::optional<StreamEvent> Connection::convert(protocol::GroupView&& whole) {
   view.quorate = whole.epoch != 0;
   view.epoch = whole.epoch;
   view.transitional = whole.transitional;
+  view.uses_grants = whole.uses_grants;
   view.self = view_ ? view_->self : MemberId{machine_.self(), whole.own_number};
   view.members.reserve(whole.members.size());
   std::uint32_t sides = 0;  // They are numbered in the order of their first members.
@@ -226,6 +246,7 @@ std::optional<StreamEvent> Connection::convert(protocol::GroupChange&& change) {
   view.quorate = view_->quorate;
   view.epoch = view_->epoch;
   view.transitional = change.transitional;
+  view.uses_grants = change.uses_grants;
   view.self = view_->self;
   view.members.reserve(view_->members.size() + 1);
   view.members = view_->members;

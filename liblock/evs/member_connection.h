@@ -23,6 +23,7 @@ struct ConnectionConfig {
   std::string name;  // It is truncated to protocol::kProcessNameBytesMax.
   MemberRole role = MemberRole::stateless;
   base::Duration answer_timeout = std::chrono::seconds(5);
+  std::optional<base::CopyId> copy{};  // Without it, the member acts like one of version 0.10.0.
 };
 
 struct ConnectionEnd {
@@ -72,7 +73,12 @@ class Connection {
   // Returns false before the first view, after exit() or the end, and while the window is full.
   // The message must be within the limits of stream.h.
   bool send(const Outgoing& message);
+  void send(const DaemonRequest& request);
   void exit();
+
+  // Tells the daemon that the member lives on, although the connection is about to be closed. The
+  // driver must write poll_transmit() first. A connection does this itself if its daemon hangs.
+  void abandon();
 
   // See EvsMachine::handle_timeout().
   void handle_timeout(base::Duration now, bool is_reading);
@@ -86,6 +92,7 @@ class Connection {
   std::optional<StreamEvent> convert(protocol::GroupChange&& change);
   std::optional<StreamEvent> convert(protocol::GroupDelivery&& delivery) const;
   std::optional<StreamEvent> convert(protocol::GroupReceipt&& receipt) const;
+  std::optional<StreamEvent> convert(GrantVerdict&& verdict) const { return std::move(verdict); }
 
   ConnectionConfig config_;
   EvsMachine machine_;

@@ -15,7 +15,8 @@ base::Buffer encode_control(const Control& control) {
 
 std::optional<Control> decode_control(base::Bytes bytes) {
   const std::array<Control, std::variant_size_v<Control>> kinds{
-      Offer{}, Decide{}, Retry{}, Credit{}, Chunk{}, Abort{}, Resume{}};
+      Offer{},  Decide{}, Retry{},  Credit{}, Chunk{},   Abort{},
+      Resume{}, Bid{},    Accept{}, Appeal{}, Granted{}, Refused{}};
   base::FieldReader in(bytes, base::Counts::two_bytes);
   std::uint8_t kind = 0;
   in("kind", kind);

@@ -4,9 +4,11 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <variant>
 
 #include "liblock/group/history.h"
+#include "liblock/group/lineage.h"
 
 namespace liblock::group {
 
@@ -92,8 +94,78 @@ struct Resume {
   static void fields(auto& io, auto& v) { io("view", v.view); }
 };
 
+// ---- Views that use grants (docs/group-grants.md) ----
+//
+// These name the last key view.
+
+// One bit for each member of that view, starting with the lowest bit of the first byte.
+using MemberBits = std::string;
+constexpr std::size_t kMemberBitsBytesMax = 512;
+
+// This takes the place of Offer.
+struct Bid {
+  ViewId view;
+  Copy copy = Copy::none;
+  std::optional<std::uint64_t> rank;  // It is missing if the program has not answered in time.
+  History history;
+  Lineage lineage;
+  StatePosition highest;  // The sender knows that some member has once held this position.
+  bool is_final = false;  // No other state can win, so the choice need not wait.
+  MemberBits side{};      // These members share the state or are loading it.
+  MemberBits heard{};     // These members have no better state.
+
+  static void fields(auto& io, auto& v) {
+    io("view", v.view);
+    io.word("copy", v.copy, Copy::none, Copy::current);
+    io("rank", v.rank);
+    io("history", v.history);
+    io("lineage", v.lineage);
+    io("highest", v.highest);
+    io("is_final", v.is_final);
+    io.text("side", v.side, kMemberBitsBytesMax);
+    io.text("heard", v.heard, kMemberBitsBytesMax);
+  }
+};
+
+// The sender's bid came too late or was not needed, and its state is no better than the chosen one.
+struct Accept {
+  ViewId view;
+  StatePosition highest;
+
+  static void fields(auto& io, auto& v) {
+    io("view", v.view);
+    io("highest", v.highest);
+  }
+};
+
+// The sender has a better state than the chosen one. This acts like Retry, but its bid is awaited.
+struct Appeal {
+  static void fields(auto&, auto&) {}
+};
+
+// The table has granted the sender's claim. This is a safe message.
+struct Granted {
+  ViewId view;
+  std::uint64_t generation = 0;
+  bool is_gap = false;
+
+  static void fields(auto& io, auto& v) {
+    io("view", v.view);
+    io("generation", v.generation);
+    io("is_gap", v.is_gap);
+  }
+};
+
+// The table has refused the sender's claim, so messages need not wait for a grant.
+struct Refused {
+  ViewId view;
+
+  static void fields(auto& io, auto& v) { io("view", v.view); }
+};
+
 // The index of the alternative is the first byte on the wire.
-using Control = std::variant<Offer, Decide, Retry, Credit, Chunk, Abort, Resume>;
+using Control = std::variant<Offer, Decide, Retry, Credit, Chunk, Abort, Resume, Bid, Accept,
+                             Appeal, Granted, Refused>;
 
 base::Buffer encode_control(const Control& control);
 std::optional<Control> decode_control(base::Bytes bytes);

@@ -89,6 +89,14 @@ void Donor::abort_all(Abort::Why why) {
   transfers_.clear();
 }
 
+void Donor::abort_waiting() {
+  std::erase_if(transfers_, [this](const auto& one) {
+    const Transfer& transfer = one.second;
+    if (!transfer.has_begun) outbox_.add_control(Abort{transfer.view}, transfer.joiners());
+    return !transfer.has_begun;
+  });
+}
+
 void Donor::tick(base::Duration now, base::Duration active_at) {
   const bool is_congested = !outbox_.has_room_for_state();
   for (auto& [task, transfer] : transfers_) {

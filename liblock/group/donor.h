@@ -29,6 +29,9 @@ class Donor {
   void drop(base::Duration now, const MemberId& joiner, std::optional<ViewId> view = std::nullopt);
   void abort_all(Abort::Why why);
 
+  // Keeps only the saves that the program has begun.
+  void abort_waiting();
+
   // Sends keep-alives and checks the time-outs. The program last did something at `active_at`.
   void tick(base::Duration now, base::Duration active_at);
 

@@ -1,4 +1,5 @@
-// A queue of a member's events that knows how much memory they use.
+// A queue of a member's events that knows how much memory they use. When hundreds of members enter
+// at once, it stores only the differences between their views.
 #pragma once
 
 #include <cstddef>
@@ -9,6 +10,8 @@
 
 namespace liblock::group {
 
+std::size_t memory_of(const Event& event);
+
 class EventQueue {
  public:
   bool empty() const { return events_.empty(); }
@@ -18,12 +21,15 @@ class EventQueue {
   void push(Event event);
   Event pop();
 
-  // Empties the queue and returns its contents.
-  std::deque<Event> take();
-
  private:
   std::deque<Event> events_;
   std::size_t bytes_ = 0;
+
+  // A view without members differs from the one before it by `joined` and `left`. The first event
+  // is never such a view.
+  std::size_t views_ = 0;
+  ViewPtr last_pushed_;
+  ViewPtr last_popped_;
 };
 
 }  // namespace liblock::group

@@ -35,6 +35,8 @@ const char* describe(Error error) {
     case Error::no_answer:
       return "the members that have the state did not answer; check that their processes are "
              "running, and enter the group again";
+    case Error::no_grant:
+      return "this member cannot start, because the group may have a state that it lacks";
     case Error::no_state:
       break;
   }

@@ -27,6 +27,7 @@ enum class Error : std::uint8_t {
   rank_timed_out,
   no_answer,  // The members that may have the state did not answer.
   no_state,   // All members with a complete state have gone.
+  no_grant,   // A newcomer cannot start, because absent copies may have confirmed writes.
 };
 
 // Says what happened and what to do.

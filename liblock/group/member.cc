@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "liblock/group/backlog.h"
 #include "liblock/group/synchroniser.h"
 
 namespace liblock::group {
@@ -11,6 +12,9 @@ namespace {
 
 constexpr base::Duration kReconnectMin = std::chrono::milliseconds(50);
 constexpr base::Duration kReconnectMax = std::chrono::seconds(1);
+
+// The senders do not wait for a program that has taken no event for this long.
+constexpr base::Duration kStalledAfter = std::chrono::seconds(1);
 
 bool is_member(const View& view, const MemberId& member) {
   return std::ranges::binary_search(view.members, member, {}, &Peer::id);
@@ -25,13 +29,19 @@ class Member::Impl {
   void on(base::Duration now, ViewPtr view);
   void on(base::Duration now, Message message);
   void on(base::Duration now, Receipt receipt);
+  void on(base::Duration now, const GrantVerdict& verdict) { claimant.on_verdict(now, verdict); }
   void advance(base::Duration now);
+  void update_status(base::Duration now);
   void end_stream();
   void finish(Error why);
   void fail(Error why);
   void drop_obsolete_tasks();
-  bool holds_messages() const { return !is_leaving && !synchroniser.is_settled(); }
-  bool needs_stream() const { return !synchroniser.is_settled() || donor.is_saving(); }
+  bool is_unsettled() const { return !synchroniser.is_settled() || claimant.holds_messages(); }
+  bool holds_messages() const { return !is_leaving && is_unsettled(); }
+  bool needs_stream() const {
+    return is_unsettled() || donor.is_saving() || replica.has_transfer() || replica.is_waiting();
+  }
+  bool wants_stream() const;
   std::size_t unread_bytes() const;
 
   const MemberConfig config;
@@ -39,7 +49,14 @@ class Member::Impl {
   EventQueue events;
   Donor donor{config, outbox, events};
   Replica replica{config, outbox, events};
-  Synchroniser synchroniser{config, outbox, events, donor, replica};
+  Roster roster;
+  Claimant claimant{config, outbox, replica, roster};
+  Synchroniser synchroniser{config, outbox, events, donor, replica, roster, claimant};
+  Backlog backlog{config};
+
+  CopyStatus status;
+  bool is_status_due = false;
+  base::Duration status_sent_at{};
 
   std::optional<MemberId> self;  // This is set while the member is in the group.
   bool has_entered = false;
@@ -67,6 +84,7 @@ void Member::Impl::on(base::Duration now, ViewPtr view) {
   self = view->self;
   has_entered = true;
   backoff = kReconnectMin;
+  for (const Peer& peer : view->left) donor.drop(now, peer.id);
   if (!is_leaving) synchroniser.on_view(now, std::move(view));
 }
 
@@ -74,7 +92,7 @@ void Member::Impl::on(base::Duration now, Message message) {
   if (!message.control && message.sender == self) {
     if (const auto sent = outbox.confirm()) message.number = sent->number;
   }
-  if (is_leaving || !self) return;
+  if (!self || (is_leaving && !message.control)) return;
   if (!message.control) return synchroniser.on_message(std::move(message));
   if (!synchroniser.on_control(now, std::move(message))) ++malformed;
 }
@@ -90,24 +108,47 @@ void Member::Impl::advance(base::Duration now) {
   if (!end && !is_leaving) {
     if (!synchroniser.failure()) synchroniser.advance(now);
     if (const auto failure = synchroniser.failure()) {
-      finish(*failure);
+      failure == Error::no_grant ? fail(*failure) : finish(*failure);
     } else if (unread_bytes() > config.unread_bytes_max) {
       donor.abort_all(Abort::Why::too_slow);
-      // A member with a current state can wait for its program, unless a choice holds everything.
-      const bool can_wait =
-          replica.copy() == Copy::current && synchroniser.bytes() <= config.unread_bytes_max;
+      // A member can wait for its program, unless a choice or a transfer holds everything.
+      const bool can_wait = replica.fetching() == nullptr &&
+                            unread_bytes() - events.bytes() <= config.unread_bytes_max;
       if (self && !can_wait) finish(Error::too_slow);
     }
   }
   drop_obsolete_tasks();
   load_due_at = replica.awaits_program() ? std::optional(load_due_at.value_or(now)) : std::nullopt;
-  const bool has_timeouts =
-      (self && holds_messages()) || donor.is_busy() || load_due_at || ranking_since;
+  update_status(now);
+  const bool has_timeouts = (self && holds_messages()) || claimant.is_busy() || donor.is_busy() ||
+                            backlog.is_growing() || load_due_at || ranking_since;
   tick_at = has_timeouts ? std::optional(tick_at.value_or(now + config.tick())) : std::nullopt;
+}
+
+// A load has a time-out of its own, so the senders wait for it even between its reads.
+void Member::Impl::update_status(base::Duration now) {
+  if (!config.has_state) return;
+  const std::size_t unread = unread_bytes();
+  backlog.update(now, unread, self && !is_leaving && needs_stream());
+  const bool is_stalled =
+      !events.empty() && !replica.is_loading() && now - active_at > kStalledAfter;
+  const CopyStatus next{replica.complete_in(), !is_stalled && backlog.needs_pause(now, unread) &&
+                                                   !MUTANT("joiner_never_pauses_senders")};
+  if (next == status && (!next.needs_pause || now - status_sent_at < config.keep_alive())) return;
+  status = next;
+  status_sent_at = now;
+  is_status_due = true;
+}
+
+bool Member::Impl::wants_stream() const {
+  const std::size_t unread = unread_bytes();
+  return unread < backlog.read_limit() || MUTANT("member_reads_without_limit") ||
+         (needs_stream() && unread <= config.unread_bytes_max);
 }
 
 void Member::Impl::end_stream() {
   self.reset();
+  donor.abort_all(Abort::Why::cancelled);
   synchroniser.reset();
   std::vector<std::uint64_t> numbers = outbox.abandon();
   if (numbers.empty() || MUTANT("member_unknown_outcome_unreported")) return;
@@ -148,23 +189,25 @@ Member::~Member() = default;
 
 // ---- The daemon ----
 
-// A program that has fallen behind catches up before it rejoins.
+// A program that has fallen behind catches up before it rejoins, unless others may need its copy.
 bool Member::poll_connect(base::Duration now) {
   if (impl_->end || !impl_->connect_at || now < *impl_->connect_at) return false;
-  const bool is_behind = impl_->unread_bytes() >= impl_->config.unread_bytes;
+  const MemberConfig& config = impl_->config;
+  const bool is_keeper =
+      impl_->replica.lineage().was_granted() && !MUTANT("busy_keeper_stays_away");
+  const bool is_behind = !is_keeper && impl_->unread_bytes() >= config.unread_bytes;
   impl_->connect_at = is_behind ? std::optional(now + kReconnectMax) : std::nullopt;
   return !is_behind;
 }
 
 MemberRole Member::role() const {
   if (!impl_->config.has_state) return MemberRole::stateless;
-  return impl_->replica.copy() >= Copy::outdated ? MemberRole::rejoiner : MemberRole::joiner;
+  const Copy lowest = impl_->config.is_stored ? Copy::initial : Copy::outdated;
+  return impl_->replica.copy() >= lowest ? MemberRole::rejoiner : MemberRole::joiner;
 }
 
 bool Member::wants_stream() const {
-  const std::size_t unread = impl_->unread_bytes();
-  return unread < impl_->config.unread_bytes || MUTANT("member_reads_without_limit") ||
-         (impl_->needs_stream() && unread <= impl_->config.unread_bytes_max);
+  return impl_->wants_stream();
 }
 
 void Member::handle(base::Duration now, StreamEvent event) {
@@ -194,8 +237,15 @@ void Member::pop_outgoing() {
   impl_->outbox.pop(impl_->holds_messages());
 }
 
+std::optional<DaemonRequest> Member::poll_request() {
+  Impl& impl = *impl_;
+  if (!impl.self || !impl.claimant.daemon_knows_grants()) return std::nullopt;
+  if (std::exchange(impl.is_status_due, false)) return impl.status;
+  return impl.claimant.poll_claim();
+}
+
 bool Member::poll_exit() {
-  return impl_->is_leaving && impl_->self && impl_->outbox.empty() &&
+  return impl_->is_leaving && impl_->self && impl_->outbox.empty() && !is_donating() &&
          !std::exchange(impl_->has_asked_to_exit, true);
 }
 
@@ -217,7 +267,7 @@ void Member::handle_timeout(base::Duration now) {
     impl.fail(Error::rank_timed_out);
   } else {
     impl.donor.tick(now, impl.active_at);
-    impl.synchroniser.tick(now);
+    impl.synchroniser.tick(now, impl.wants_stream());
   }
   impl.advance(now);
 }
@@ -226,16 +276,27 @@ std::optional<Error> Member::end() const {
   return impl_->end;
 }
 
+const std::string& Member::refusal() const {
+  return impl_->claimant.refusal();
+}
+
 // ---- The program ----
 
 bool Member::has_event() const {
-  return !impl_->events.empty() && !impl_->replica.is_loading() && !impl_->is_leaving;
+  return (!impl_->events.empty() || impl_->synchroniser.awaits_poll()) &&
+         !impl_->replica.is_loading() && !impl_->is_leaving;
 }
 
 std::optional<Event> Member::poll_event(base::Duration now) {
   if (!has_event()) return std::nullopt;
-  Event event = impl_->events.pop();
   impl_->active_at = now;
+  if (impl_->events.empty()) {
+    impl_->synchroniser.on_poll();
+    impl_->advance(now);
+    return std::nullopt;
+  }
+  Event event = impl_->events.pop();
+  impl_->backlog.on_consumed(memory_of(event));
   if (const auto* save = std::get_if<Save>(&event)) impl_->donor.begin(now, save->task);
   if (const auto* load = std::get_if<Load>(&event)) impl_->replica.begin_load(load->task);
   if (std::holds_alternative<Rank>(event)) impl_->ranking_since = now;
@@ -256,7 +317,11 @@ base::Result<std::uint64_t, Error> Member::send(base::Bytes payload, bool safe,
   if (!is_writable()) return base::error(Error::try_again);
   Outgoing message{safe, false, {}, {payload.begin(), payload.end()}};
   if (to) message.to.push_back(*to);
-  return impl_->outbox.add(std::move(message));
+  const std::uint64_t number = impl_->outbox.add(std::move(message));
+  // The first safe message of a group starts a claim, which needs the time.
+  if (impl_->claimant.holds_messages() && !impl_->claimant.is_busy())
+    impl_->tick_at = base::Duration::zero();
+  return number;
 }
 
 bool Member::is_writable() const {
@@ -266,16 +331,22 @@ bool Member::is_writable() const {
 void Member::leave() {
   Impl& impl = *impl_;
   if (std::exchange(impl.is_leaving, true)) return;
+  MUTANT("leave_aborts_transfers") ? impl.donor.abort_all(Abort::Why::cancelled)
+                                   : impl.donor.abort_waiting();
   impl.synchroniser.reset();
   impl.replica.invalidate();
   impl.load_due_at = impl.ranking_since = std::nullopt;
-  impl.events.take();
+  impl.events = {};
   if (impl.end || impl.self) return;
   if (impl.outbox.empty() && !impl.unreported_loss) {
     impl.finish(Error::left);
   } else if (impl.has_entered) {
     impl.finish(Error::disconnected);
   }
+}
+
+bool Member::is_donating() const {
+  return impl_->donor.is_busy();
 }
 
 base::Result<std::size_t, Error> Member::write_state(base::Duration now, TaskId task,

@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 
 #include "base/result.h"
 #include "base/time.h"
@@ -30,9 +31,16 @@ struct MemberConfig {
   std::size_t window_bytes = std::size_t{4} * 1024 * 1024;  // The state that a joiner buffers.
 
   // The member stops reading at the first limit, which slows the senders down. A state transfer
-  // needs the stream, so the member then reads on, and abandons the transfer at the second.
+  // needs the stream, so the member then reads on and asks the senders to pause. It abandons the
+  // transfer at the second.
   std::size_t unread_bytes = std::size_t{8} * 1024 * 1024;
   std::size_t unread_bytes_max = std::size_t{40} * 1024 * 1024;
+
+  // The program's first state comes from a disk, and competes by its rank.
+  bool is_stored = false;
+
+  // After this time without a grant, the member gives up the absent copies that prevent one.
+  std::optional<base::Duration> give_up_after{};
 
   // Time-outs are checked, and the two ends of a transfer report to each other, at these intervals.
   base::Duration tick() const {
@@ -74,6 +82,9 @@ class Member {
   const Outgoing* next_outgoing() const;
   void pop_outgoing();
 
+  // There are none unless the daemon has sent a verdict on this connection.
+  std::optional<DaemonRequest> poll_request();
+
   // Returns true once, when the driver should tell the daemon that the member leaves.
   bool poll_exit();
 
@@ -84,8 +95,13 @@ class Member {
   // Error::left means that leave() has succeeded, and that all messages were ordered.
   std::optional<Error> end() const;
 
+  // This is the daemon's reason for the last refusal, which explains Error::no_grant.
+  const std::string& refusal() const;
+
   // ---- The program ----
 
+  // poll_event() can return nothing even if has_event() was true, because the library sometimes
+  // only needs to know that the program is polling.
   bool has_event() const;
   std::optional<Event> poll_event(base::Duration now);
 
@@ -95,8 +111,10 @@ class Member {
                                           std::optional<MemberId> to = std::nullopt);
   bool is_writable() const;
 
-  // Leaves after all messages that were sent. No more events are reported.
+  // Leaves after all messages that were sent, and after the saves that the program has begun. No
+  // more events are reported.
   void leave();
+  bool is_donating() const;
 
   // Both return the number of bytes that were copied, Error::try_again or Error::transfer_ended.
   // A read into a non-empty buffer returns 0 only at the end of a complete state.

@@ -18,13 +18,15 @@ std::uint64_t Outbox::add(Outgoing message) {
   return last_popped_ + queued_.size();
 }
 
-void Outbox::add_control(const Control& control, std::vector<MemberId> to) {
-  control_.push_back({false, true, std::move(to), encode_control(control)});
+void Outbox::add_control(const Control& control, std::vector<MemberId> to, bool safe) {
+  control_.push_back({safe, true, std::move(to), encode_control(control)});
   control_bytes_ += queued_size(control_.back());
 }
 
 const Outgoing* Outbox::next(bool holds_program) const {
-  const bool has_message = !holds_program && !queued_.empty() && in_flight_bytes_ < kQueueBytes;
+  const bool has_message =
+      !holds_program && !queued_.empty() &&
+      (in_flight_.empty() || in_flight_bytes_ + queued_size(queued_.front()) <= kQueueBytes);
   if (has_message && (control_.empty() || was_control_last_)) return &queued_.front();
   return control_.empty() ? nullptr : &control_.front();
 }

@@ -24,11 +24,16 @@ class Outbox {
   std::uint64_t add(Outgoing message);
 
   bool has_room_for_state() const { return control_bytes_ < kQueueBytes; }
-  void add_control(const Control& control, std::vector<MemberId> to = {});
+  void add_control(const Control& control, std::vector<MemberId> to = {}, bool safe = false);
 
   // Control messages and those of the program take turns, unless the latter are held back.
   const Outgoing* next(bool holds_program) const;
   void pop(bool holds_program);
+
+  // Whether the program's next message could be confirmed.
+  bool has_safe_message_next() const {
+    return !queued_.empty() && queued_.front().safe && queued_.front().to.empty();
+  }
 
   // The oldest message in flight has returned in the stream.
   std::optional<Sent> confirm();

@@ -26,20 +26,90 @@ void Replica::apply(Event event) {
   if (copy_ != Copy::current) return skip(std::move(event));
   if (auto* view = std::get_if<ViewPtr>(&event)) return present(std::move(*view));
   auto& message = std::get<Message>(event);
-  if (message.control) {
-    history_.is_tentative = false;
-    return;
+  if (message.control) return apply_control(message);
+  if (!message.direct) {
+    history_.record_message(*presented_);
+    const bool counts = lineage_.is_live || MUTANT("position_counts_ungranted_messages");
+    if (counts && !lineage_.position.is_whole()) ++lineage_.position.messages;
+    if (!presented_->uses_grants) note_legacy();
   }
-  if (!message.direct) history_.record_message(*presented_);
   const bool is_tentative = history_.is_tentative && presented_->quorate && !message.direct;
   if (is_tentative || history_.doubts(*presented_)) message.transitional = true;
-  events_.push(std::move(event));
+  const bool needs_grant = !has_grant_ && message.safe && !message.direct &&
+                           !message.transitional && config_.has_state && presented_->quorate &&
+                           presented_->uses_grants &&
+                           (lineage_.was_granted() || !MUTANT("first_write_needs_no_grant"));
+  if (needs_grant && is_refused_) message.transitional = true;
+  has_waiting_write_ = has_waiting_write_ || (needs_grant && !is_refused_);
+  gate_.push(std::move(event), has_waiting_write_);
+  if (gate_.bytes() >= config_.unread_bytes) release();
+}
+
+void Replica::apply_control(const Message& message) {
+  const Control control = *decode_control(message.payload);
+  if (std::holds_alternative<Refused>(control)) {
+    is_refused_ = true;
+    if (!is_first_view_waiting_) release();
+    return;
+  }
+  history_.is_tentative = false;
+  const auto* granted = std::get_if<Granted>(&control);
+  if (granted == nullptr) return;
+  lineage_ = {
+      {granted->generation, 0}, true, granted->is_gap ? granted->generation : lineage_.gap, 0, {}};
+  has_grant_ = true;
+  granted_epoch_ = presented_->epoch;
+  release(!message.transitional);
+}
+
+void Replica::release(bool is_granted) {
+  gate_.open(is_granted);
+  has_waiting_write_ = is_first_view_waiting_ = false;
+}
+
+void Replica::set_listed(bool is_listed) {
+  is_listed_ = is_listed;
+  if (!is_listed && !lineage_.was_granted() && !has_waiting_write_) release();
+}
+
+// Safe delivery has given every confirmed write to a copy that sees the end of its grant.
+void Replica::end_grant(bool is_whole) {
+  if (std::exchange(lineage_.is_live, false) && is_whole)
+    lineage_.position = lineage_.position.whole();
+  has_grant_ = false;
+}
+
+void Replica::reach(const View& view) {
+  if (copy_ == Copy::current && view.cause == ViewCause::ring && !MUTANT("grant_outlives_ring"))
+    end_grant(true);
+}
+
+// The state can now take confirmed writes that no position counts.
+void Replica::note_legacy() {
+  highest_ = highest();
+  lineage_ = {{}, false, lineage_.gap, history_.quorate_epoch, history_.quorate_view};
+  has_grant_ = false;
 }
 
 void Replica::present(ViewPtr view) {
+  reach(*view);
+  if (view->is_undecided) {
+    const ViewId next{view->id.configuration, view->id.number, view->id.retry + 1};
+    history_.doubtful_until = std::max(history_.doubtful_until, next);
+  }
   history_.record_view(*view, presented_ && presented_->transitional);
-  if (has_skipped_ || history_.doubts(*view)) {
+  if (!view->uses_grants) note_legacy();
+  if (is_key_view(*view)) is_refused_ = false;
+  const bool can_be_granted = config_.has_state && view->quorate && view->uses_grants;
+  if (!can_be_granted) release();
+  // A joiner is listed before its program can rely on the state.
+  if (can_be_granted && !presented_ && (is_listed_ || lineage_.was_granted()))
+    is_first_view_waiting_ = true;
+  const bool may_have_lost =
+      config_.has_state && std::exchange(reported_gap_, lineage_.gap) != lineage_.gap;
+  if (has_skipped_ || history_.doubts(*view) || may_have_lost) {
     View adjusted = *view;
+    adjusted.may_have_lost = may_have_lost;
     if (history_.doubts(*view)) adjusted.transitional = true;
     if (has_skipped_ && presented_) {
       adjusted.joined = members_only_in(*view, *presented_);
@@ -52,14 +122,15 @@ void Replica::present(ViewPtr view) {
   }
   presented_ = view;
   has_skipped_ = is_superseded_ = false;
-  events_.push(std::move(view));
-  while (!direct_.empty()) events_.push(direct_.pop());
+  gate_.push(std::move(view), is_first_view_waiting_);
+  while (!direct_.empty()) gate_.push(direct_.pop(), false);
+  if (gate_.bytes() >= config_.unread_bytes) release();
 }
 
 void Replica::skip(Event event) {
   has_skipped_ = true;
   const auto* message = std::get_if<Message>(&event);
-  if (message == nullptr) return;
+  if (message == nullptr || message->control) return;
   if (message->direct) {
     if (!MUTANT("state_direct_message_skipped")) direct_.push(std::move(event));
   } else if (message->number != 0) {
@@ -70,7 +141,8 @@ void Replica::skip(Event event) {
 // Reports on the program's own messages are kept.
 void Replica::discard(EventQueue& queue) {
   UnknownOutcome unknown;
-  for (Event& event : queue.take()) {
+  for (EventQueue rest = std::exchange(queue, {}); !rest.empty();) {
+    Event event = rest.pop();
     if (const auto* message = std::get_if<Message>(&event)) {
       if (message->number != 0) unknown.numbers.push_back(message->number);
     } else if (std::holds_alternative<UnknownOutcome>(event) ||
@@ -81,24 +153,38 @@ void Replica::discard(EventQueue& queue) {
   if (!unknown.numbers.empty()) events_.push(std::move(unknown));
 }
 
-void Replica::resume(const ViewId& view, const History& history) {
+void Replica::resume(const ViewId& view, const Chosen& chosen) {
   if (fetch_) {
-    fetch_->choices[view] = history;
+    fetch_->choices[view] = chosen;
     return;
   }
   copy_ = Copy::current;
-  history_ = history;
+  history_ = chosen.history;
+  if (!MUTANT("replaced_position_forgotten")) highest_ = highest();
+  lineage_ = chosen.lineage.value_or(lineage_);
+  has_grant_ = has_grant_ && lineage_.is_live;
+}
+
+// A grant ends here unless the chosen state has it.
+void Replica::set_aside(const Chosen& chosen) {
+  abort_fetch();
+  release(MUTANT("loser_confirms_waiting_writes"));
+  end_grant((chosen.lineage && !chosen.lineage->is_live) || MUTANT("loser_is_whole"));
+  if (copy_ == Copy::current) copy_ = Copy::outdated;
+  if (copy_ == Copy::initial && !config_.is_stored) copy_ = Copy::none;
 }
 
 void Replica::fetch(base::Duration now, TaskId task, const ViewId& view, const MemberId& donor,
-                    const History& history) {
-  abort_fetch();
-  copy_ = copy_ >= Copy::outdated ? Copy::outdated : Copy::none;
-  if (copy_ == Copy::outdated && !std::exchange(is_superseded_, true) &&
+                    Chosen chosen) {
+  set_aside(chosen);
+  if (copy_ != Copy::none && !std::exchange(is_superseded_, true) &&
       !MUTANT("state_replaced_silently")) {
     events_.push(Superseded{donor});
   }
-  fetch_ = Fetch{task, {{view, history}}};
+  // Nothing says whether a state from a view without grants descends from another.
+  if (lineage_.legacy_epoch != 0) reported_gap_.reset();
+  if (!chosen.lineage) chosen.lineage = Lineage{{}, false, gap_at(view), 0, {}};
+  fetch_ = Fetch{task, {{view, chosen}}};
   downloads_.try_emplace(task, now, config_, outbox_, view, donor);
 }
 
@@ -110,7 +196,7 @@ bool Replica::on_chunk(base::Duration now, const Chunk& chunk, base::Buffer mess
   if (!was_loadable && download.is_loadable()) events_.push(Load{task});
   if (!download.is_complete()) return true;
   if (download.is_discarding()) downloads_.erase(task);
-  const std::map<ViewId, History> choices = std::exchange(fetch_, std::nullopt)->choices;
+  const std::map<ViewId, Chosen> choices = std::exchange(fetch_, std::nullopt)->choices;
   while (!after_fetch_.empty()) {
     const auto* view = std::get_if<ViewPtr>(&after_fetch_.front());
     if (view != nullptr && choices.contains((*view)->id))
@@ -130,6 +216,8 @@ void Replica::abort_fetch() {
 
 void Replica::interrupt(EventQueue& unapplied) {
   abort_fetch();
+  release();
+  end_grant(MUTANT("disconnected_copy_is_whole"));
   discard(direct_);
   discard(unapplied);
   has_skipped_ = true;
@@ -138,6 +226,8 @@ void Replica::interrupt(EventQueue& unapplied) {
 
 void Replica::invalidate() {
   abort_fetch();
+  release();
+  end_grant(false);
   discard(events_);
   downloads_.clear();
   loading_.reset();
@@ -147,6 +237,7 @@ void Replica::invalidate() {
 void Replica::begin_load(TaskId task) {
   loading_ = task;
   if (fetch_ && fetch_->task == task && !MUTANT("state_partial_copy_offered")) copy_ = Copy::none;
+  MUTATE("broken_load_forgets_position", if (copy_ == Copy::none) lineage_.position = {});
 }
 
 base::Result<std::size_t, Error> Replica::read(base::Duration now, TaskId task,
@@ -170,7 +261,7 @@ bool Replica::awaits_program() const {
 }
 
 std::size_t Replica::bytes() const {
-  std::size_t total = after_fetch_.bytes() + direct_.bytes();
+  std::size_t total = after_fetch_.bytes() + direct_.bytes() + gate_.bytes();
   for (const auto& [task, download] : downloads_) total += download.bytes();
   return total;
 }

@@ -2,6 +2,7 @@
 // docs/groups.md states the guarantees.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -10,12 +11,17 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/group_grants.h"
 #include "base/group_ids.h"
 
 namespace liblock::group {
 
+using base::CopyStatus;
+using base::GrantClaim;
+using base::GrantVerdict;
 using base::MemberId;
 using base::MemberRole;
+using base::StatePosition;
 using base::ViewId;
 
 constexpr std::size_t kMessageBytesMax = std::size_t{1024} * 1024;
@@ -32,6 +38,8 @@ struct Peer {
   // Members with the same number come from the same view, and received the same messages in it. The
   // sides are numbered from 0 without gaps. A member that has just entered is a side of its own.
   std::uint32_t side = 0;
+
+  friend bool operator==(const Peer&, const Peer&) = default;
 };
 
 enum class ViewCause : std::uint8_t {
@@ -39,10 +47,13 @@ enum class ViewCause : std::uint8_t {
   left = 2,
   ended = 3,  // A member exited without leaving.
   ring = 4,   // The ring or its quorum has changed. The members may be the same.
-  retry = 5,  // A state transfer starts again. Only members with a state receive such a view.
+
+  // A state transfer starts again, or a grant reports a gap. Only members with a state receive
+  // such a view.
+  retry = 5,
 };
 
-// All members receive the same view under one id, apart from the last three fields.
+// All members receive the same view under one id, apart from the fields from `self` on.
 struct View {
   ViewId id;
   ViewCause cause = ViewCause::entered;
@@ -57,8 +68,27 @@ struct View {
   MemberId self;
   std::vector<Peer> joined;  // This is the member that has entered, or else all other sides.
   std::vector<Peer> left;    // These members of the previous view are not on the receiver's side.
+
+  // The view follows docs/group-grants.md. Otherwise it follows the rules of version 0.10.0.
+  bool uses_grants = false;
+
+  // The library sets the next two. The sides may still have different states in an undecided view.
+  bool is_undecided = false;
+  bool may_have_lost = false;
 };
 using ViewPtr = std::shared_ptr<const View>;
+
+inline bool has_state(const Peer& peer) {
+  return peer.role != MemberRole::stateless;
+}
+
+// In a key view, the ring or the members with a state have changed, or a member has asked for the
+// state. A view that a grant has repeated is none.
+inline bool is_key_view(const View& view) {
+  if (view.cause == ViewCause::retry) return !view.may_have_lost;
+  return view.cause == ViewCause::ring || std::ranges::any_of(view.joined, has_state) ||
+         std::ranges::any_of(view.left, has_state);
+}
 
 struct Message {
   MemberId sender;
@@ -70,6 +100,9 @@ struct Message {
 
   // Member sets this in the program's own messages, to the result of send().
   std::uint64_t number = 0;
+
+  // A member without a state cannot tell whether a state has kept the message.
+  bool may_confirm = true;
 };
 
 // This takes the place of a program's direct message to another member in the sender's own stream.
@@ -79,8 +112,11 @@ struct Receipt {
 
 // The stream starts with the view in which the member enters. If the member leaves, it ends with a
 // view without that member. Each message of the program returns exactly once and in the order of
-// sending, as a Message or a Receipt.
-using StreamEvent = std::variant<ViewPtr, Message, Receipt>;
+// sending, as a Message or a Receipt. Verdicts are outside the order, and can come first.
+using StreamEvent = std::variant<ViewPtr, Message, Receipt, GrantVerdict>;
+
+// These are for the daemon itself.
+using DaemonRequest = std::variant<GrantClaim, CopyStatus>;
 
 struct Outgoing {
   bool safe = false;

@@ -6,29 +6,31 @@
 #include "base/mutant.h"
 
 namespace liblock::group {
-namespace {
-
-// This many members of a side make their offer at once. The others step in after a delay.
-constexpr std::ptrdiff_t kPromptOffers = 3;
-
-}  // namespace
 
 // ---- The stream ----
 
 void Synchroniser::on_view(base::Duration now, ViewPtr view) {
   const bool is_first = view_ == nullptr;
   view_ = view;
+  const bool is_key = is_first || is_key_view(*view);
+  if (is_key) claimant_.on_key_view(*view);
   if (!config_.has_state) {
+    has_seen_state_ =
+        has_seen_state_ || std::ranges::any_of(is_first ? view->members : view->joined, has_state);
     replica_.resume(view->id, {});
     return replica_.apply(std::move(view));
   }
   quorate_since_ = view->quorate ? std::optional(quorate_since_.value_or(now)) : std::nullopt;
+  const bool was_open = !contests_.empty() && contests_.back().is_open();
+  for (Contest& contest : contests_) contest.on_view(*view);
   for (Choice& choice : choices_) choice.on_view(*view);
   for (const Peer& peer : view->left) {
-    donor_.drop(now, peer.id);
     if (replica_.fetching() != nullptr && replica_.fetching()->donor() == peer.id) retry();
   }
-  if (is_first || !view->joined.empty()) {
+  if (view->uses_grants) {
+    if (is_key && (was_open || std::ranges::any_of(view->joined, has_state)))
+      contests_.emplace_back(view);
+  } else if (is_first || !view->joined.empty()) {
     const bool is_join = view->cause == ViewCause::entered && !view->joined.empty() &&
                          view->joined.front().role == MemberRole::joiner;
     Choice choice(view, is_join ? std::optional(view->joined.front().id) : std::nullopt);
@@ -39,8 +41,11 @@ void Synchroniser::on_view(base::Duration now, ViewPtr view) {
 }
 
 void Synchroniser::on_message(Message message) {
+  if (!config_.has_state && !MUTANT("stateless_member_confirms"))
+    message.may_confirm =
+        !has_seen_state_ && !claimant_.is_listed() && !claimant_.is_record_unknown();
   if (held_.empty() || (replica_.copy() == Copy::current && MUTANT("state_saved_late"))) {
-    return replica_.apply(std::move(message));
+    return pass_on(std::move(message));
   }
   held_.push(std::move(message));
 }
@@ -63,45 +68,95 @@ bool Synchroniser::on_control(base::Duration now, Message message) {
     if (is_fetching(abort->view, sender)) on_abort(*abort);
   } else if (message.direct) {
     return false;  // The remaining kinds must reach all members.
-  } else if (const auto* offered = std::get_if<Offer>(&*control)) {
-    if (Choice* choice = choice_at(offered->view)) choice->on_offer(sender, *offered);
-  } else if (const auto* decide = std::get_if<Decide>(&*control)) {
-    if (Choice* choice = choice_at(decide->view)) choice->on_decide(sender);
-  } else if (const auto* resume = std::get_if<Resume>(&*control)) {
-    if (resume->view == view_->id) on_message(std::move(message));
-  } else {
-    on_retry(message);
+  } else if (view_ != nullptr) {
+    on_broadcast(*control, std::move(message));
   }
   return true;
 }
 
-// A transitional request is sent again, because the parts of the group could otherwise give one id
-// to different views.
-void Synchroniser::on_retry(const Message& message) {
-  if (message.sender == view_->self) {
-    is_retry_in_flight_ = false;
-    needs_retry_ = message.transitional;
+void Synchroniser::on_broadcast(const Control& control, Message message) {
+  if (const auto* offered = std::get_if<Offer>(&control)) {
+    if (Choice* choice = choice_at(offered->view)) choice->on_offer(message.sender, *offered);
+  } else if (const auto* bid = std::get_if<Bid>(&control)) {
+    if (Contest* contest = open_contest_at(bid->view)) contest->on_bid(message, *bid);
+  } else if (const auto* decide = std::get_if<Decide>(&control)) {
+    if (Choice* choice = choice_at(decide->view)) choice->on_decide(message.sender);
+    if (Contest* contest = open_contest_at(decide->view)) contest->on_decide(message);
+  } else if (const auto* resume = std::get_if<Resume>(&control)) {
+    if (resume->view == view_->id) on_message(std::move(message));
+  } else if (const auto* accepted = std::get_if<Accept>(&control)) {
+    replica_.note_position(accepted->highest);
+    if (accepted->view == claimant_.key_view() && !message.transitional)
+      on_message(std::move(message));
+  } else if (const auto* granted = std::get_if<Granted>(&control)) {
+    on_granted(*granted, std::move(message));
+  } else if (const auto* refused = std::get_if<Refused>(&control)) {
+    if (claimant_.on_refused(*refused)) on_message(std::move(message));
+  } else {
+    on_retry(message, std::holds_alternative<Appeal>(control));
   }
-  if (message.transitional) return;
+}
+
+View Synchroniser::repeated_view() const {
   View repeated = *view_;
   ++repeated.id.retry;
   repeated.cause = ViewCause::retry;
   repeated.joined.clear();
   repeated.left.clear();
-  for (Peer& peer : repeated.members) {
-    peer.side = peer.id == message.sender && repeated.members.size() > 1 ? 1 : 0;
+  repeated.may_have_lost = false;
+  for (Peer& peer : repeated.members) peer.side = 0;
+  return repeated;
+}
+
+// A transitional request is sent again, because the parts of the group could otherwise give one id
+// to different views.
+void Synchroniser::on_retry(const Message& message, bool is_appeal) {
+  if (is_appeal && !view_->uses_grants) {
+    // A library of version 0.10.0 does not know this message.
+    if (message.sender == view_->self) needs_retry_ = std::exchange(is_retry_in_flight_, false);
+    return;
   }
+  if (message.sender == view_->self) {
+    is_retry_in_flight_ = false;
+    needs_retry_ = message.transitional;
+  }
+  if (message.transitional) return;
+  View repeated = repeated_view();
+  for (Peer& peer : repeated.members)
+    peer.side = peer.id == message.sender && repeated.members.size() > 1 ? 1 : 0;
   view_ = std::make_shared<const View>(std::move(repeated));
-  choices_.emplace_back(view_, message.sender);
+  claimant_.on_key_view(*view_);
+  if (view_->uses_grants) {
+    for (Contest& contest : contests_) contest.on_view(*view_);
+    contests_.emplace_back(view_, Contest::Request{message.sender, is_appeal});
+  } else {
+    choices_.emplace_back(view_, message.sender);
+  }
+  held_.push(view_);
+}
+
+// After a transitional grant, the view of the next ring reports the gap.
+void Synchroniser::on_granted(const Granted& granted, Message message) {
+  if (!view_->uses_grants || !claimant_.on_granted(granted) || open_contest_at(granted.view))
+    return;
+  const bool repeats_view = granted.is_gap && !message.transitional;
+  on_message(std::move(message));
+  if (!repeats_view) return;
+  View repeated = repeated_view();
+  repeated.may_have_lost = true;
+  view_ = std::make_shared<const View>(std::move(repeated));
   held_.push(view_);
 }
 
 void Synchroniser::on_abort(const Abort& abort) {
-  if (abort.why == Abort::Why::too_slow) {
-    failure_ = Error::too_slow;
-  } else {
-    retry_or_fail(abort.why == Abort::Why::save_failed ? Error::save_failed : Error::no_answer);
-  }
+  if (abort.why == Abort::Why::too_slow) return retry_or_fail(Error::too_slow);
+  retry_or_fail(abort.why == Abort::Why::save_failed ? Error::save_failed : Error::no_answer);
+}
+
+Contest* Synchroniser::open_contest_at(const ViewId& view) {
+  const bool is_open =
+      !contests_.empty() && contests_.back().is_open() && contests_.back().view().id == view;
+  return is_open ? &contests_.back() : nullptr;
 }
 
 Choice* Synchroniser::choice_at(const ViewId& view) {
@@ -116,88 +171,107 @@ bool Synchroniser::is_fetching(const ViewId& view, const MemberId& donor) const 
 }
 
 void Synchroniser::advance(base::Duration now) {
+  if (view_ == nullptr || !config_.has_state) return;
   while (!held_.empty()) {
     const auto* view = std::get_if<ViewPtr>(&held_.front());
-    if (view != nullptr && !choices_.empty() && view->get() == &choices_.front().view()) {
-      if (!choices_.front().is_decided()) return offer(now, choices_.front());
-      follow(now, choices_.front());
-      choices_.pop_front();
-      turn_.reset();
-    }
-    replica_.apply(held_.pop());
+    if (view != nullptr && !pass_view(now, *view)) return;
+    pass_on(held_.pop());
   }
   if (replica_.copy() == Copy::current) {
     failed_transfers_ = 0;
+    needs_retry_ = needs_appeal_ = false;
     ask_to_resume(now);
-  } else if (needs_retry_ && !is_retry_in_flight_ && replica_.fetching() == nullptr) {
-    outbox_.add_control(Retry{});
-    is_retry_in_flight_ = true;
+  } else {
+    ask_for_state();
   }
+  accept();
+  claimant_.advance(now, stateless_since_.has_value());
+}
+
+// Returns false while the choice at this view is open.
+bool Synchroniser::pass_view(base::Duration now, const ViewPtr& view) {
+  const bool has_contest = !contests_.empty() && contests_.front().view().id == view->id;
+  if (std::exchange(reached_, view->id) != view->id)
+    reach(view, has_contest ? &contests_.front() : nullptr);
+  if (has_contest) {
+    const Contest& contest = contests_.front();
+    if (contest.is_open()) {
+      bid(now, contest);
+      return false;
+    }
+    is_undecided_ = contest.is_doubtful() || (!contest.is_decided() && roster_.is_divided());
+    abandoned_since_ =
+        contest.is_decided() ? std::nullopt : std::optional(abandoned_since_.value_or(now));
+    if (contest.is_decided()) follow(now, contest);
+    contests_.pop_front();
+  } else if (!choices_.empty() && choices_.front().view().id == view->id) {
+    if (!choices_.front().is_decided()) {
+      offer(now, choices_.front());
+      return false;
+    }
+    follow(now, choices_.front());
+    choices_.pop_front();
+  }
+  turn_.reset();
+  return true;
+}
+
+void Synchroniser::reach(const ViewPtr& view, const Contest* contest) {
+  replica_.reach(*view);
+  if (!is_key_view(*view)) return;
+  is_undecided_ = false;
+  // The rules without grants assume that all current copies on one side are equal.
+  if (!view->uses_grants && std::exchange(abandoned_since_, std::nullopt)) {
+    if (roster_.is_divided()) replica_.set_aside({});
+    needs_retry_ = true;
+  }
+  roster_.on_view(view, contest != nullptr ? contest->request() : std::nullopt);
+}
+
+void Synchroniser::pass_on(Event event) {
+  if (auto* view = std::get_if<ViewPtr>(&event)) {
+    if (is_undecided_) {
+      View undecided = **view;
+      undecided.is_undecided = true;
+      *view = std::make_shared<const View>(std::move(undecided));
+    }
+  } else if (const auto& message = std::get<Message>(event);
+             message.control && std::holds_alternative<Accept>(*decode_control(message.payload))) {
+    return roster_.on_accept(message.sender);
+  }
+  replica_.apply(std::move(event));
+}
+
+// A program that is behind would hold up its donor, so it catches up first.
+void Synchroniser::ask_for_state() {
+  if (may_not_found_ && stateless_since_ && !claimant_.is_listed() &&
+      !claimant_.is_record_unknown()) {
+    may_not_found_ = false;
+    needs_retry_ = true;
+  }
+  if (!needs_retry_ || (is_program_behind() && !needs_appeal_)) return;
   needs_retry_ = false;
+  if (is_retry_in_flight_ || replica_.fetching() != nullptr) return;
+  outbox_.add_control(needs_appeal_ && view_->uses_grants ? Control(Appeal{}) : Control(Retry{}));
+  is_retry_in_flight_ = true;
 }
 
 void Synchroniser::reset() {
-  donor_.abort_all(Abort::Why::cancelled);
   replica_.interrupt(held_);
+  roster_ = {};
+  claimant_.reset();
   view_.reset();
   quorate_since_.reset();
   choices_.clear();
+  contests_.clear();
   turn_.reset();
-  needs_retry_ = is_retry_in_flight_ = false;
+  reached_ = accepted_in_ = {};
+  abandoned_since_.reset();
+  needs_retry_ = needs_appeal_ = is_retry_in_flight_ = is_undecided_ = false;
   stateless_since_.reset();
 }
 
-// ---- Choices ----
-
-// A member that is fetching a state leaves the answer to its donor.
-void Synchroniser::offer(base::Duration now, const Choice& choice) {
-  if (replica_.fetching() != nullptr) return;
-  const Copy copy = replica_.copy();
-  const History& history = replica_.history();
-  if (!turn_) {
-    turn_ = Turn{now, now + offer_delay(choice)};
-    const bool competes = copy == Copy::outdated || (copy == Copy::current && choice.is_merge());
-    if (config_.has_rank && competes) {
-      turn_->rank_task = TaskId{++last_task_};
-      std::vector<Peer> side = choice.own_side();
-      if (copy != Copy::current) {
-        std::erase_if(side, [&](const Peer& peer) { return peer.id != view_->self; });
-      }
-      events_.push(Rank{*turn_->rank_task, side, history.quorate_epoch, history.messages});
-    }
-  }
-  if (choice.has_own_side_offered()) {
-    if (has_waited_enough(now, choice) && !std::exchange(turn_->has_asked_to_decide, true)) {
-      outbox_.add_control(Decide{choice.view().id});
-    }
-    return;
-  }
-  if (turn_->has_offered || turn_->rank_task || now < turn_->offer_at) return;
-  outbox_.add_control(Offer{choice.view().id, copy, turn_->rank.value_or(0), history});
-  turn_->has_offered = true;
-}
-
-// The first offer of a side makes its sender the donor, so less suitable members wait longer.
-base::Duration Synchroniser::offer_delay(const Choice& choice) const {
-  const std::vector<Peer> side = choice.own_side();
-  if (side.size() == 1 || replica_.copy() != Copy::current) return {};
-  if (donor_.has_failed()) return 4 * config_.tick();
-  if (donor_.is_saving()) return 2 * config_.tick();
-  const auto position = std::ranges::find(side, view_->self, &Peer::id) - side.begin();
-  return position < kPromptOffers ? base::Duration() : config_.tick();
-}
-
-// Only a current state may continue without the silent members. One that had a quorum in the
-// preceding epoch of the lock table would win by the default rule, so it need not wait as long.
-bool Synchroniser::has_waited_enough(base::Duration now, const Choice& choice) const {
-  if (replica_.copy() != Copy::current) return false;
-  const History& history = replica_.history();
-  const bool is_primary = choice.view().quorate && !history.is_idle && history.quorate_epoch != 0 &&
-                          (history.quorate_epoch >> 32) + 1 >= choice.view().epoch >> 32;
-  if (is_primary && held_.bytes() > config_.unread_bytes_max / 2) return true;
-  return now - turn_->since >=
-         (is_primary && !config_.has_rank ? config_.short_timeout() : config_.timeout);
-}
+// ---- The results of choices ----
 
 void Synchroniser::set_rank(TaskId task, std::uint64_t rank) {
   if (!awaits_rank(task)) return;
@@ -205,24 +279,57 @@ void Synchroniser::set_rank(TaskId task, std::uint64_t rank) {
   turn_->rank = rank;
 }
 
-void Synchroniser::follow(base::Duration now, const Choice& choice) {
-  if (!choice.winner()) {
-    needs_retry_ = false;
-    if (!stateless_since_) stateless_since_ = now;
+void Synchroniser::note_missing_state(base::Duration now) {
+  needs_retry_ = needs_appeal_ = false;
+  if (!stateless_since_) stateless_since_ = now;
+}
+
+void Synchroniser::follow(base::Duration now, const Contest& contest) {
+  if (!contest.winner()) return note_missing_state(now);
+  const Contest::Winner& winner = *contest.winner();
+  const Replica::Chosen chosen{winner.history, winner.lineage};
+  roster_.on_winner(winner);
+  replica_.note_position(winner.highest);
+  if (winner.donor == view_->self) claimant_.on_win();
+  needs_appeal_ = replica_.copy() >= Copy::outdated &&
+                  replica_.lineage().effective() > winner.lineage.effective() &&
+                  !MUTANT("lower_position_is_loaded") &&
+                  (claimant_.is_listed() || !MUTANT("positions_need_record"));
+  if (needs_appeal_) {
+    replica_.set_aside(chosen);
+    stateless_since_.reset();
+    needs_retry_ = true;
     return;
   }
-  stateless_since_.reset();
+  follow(now, contest.view().id, winner.donor, winner.joiners, chosen);
+  if (contest.has_lost_donor() && is_fetching(contest.view().id, winner.donor)) retry();
+}
+
+void Synchroniser::follow(base::Duration now, const Choice& choice) {
+  if (!choice.winner()) return note_missing_state(now);
   const Choice::Winner& winner = *choice.winner();
-  const ViewId& view = choice.view().id;
+  follow(now, choice.view().id, winner.donor, winner.joiners, {winner.history});
+  if (!choice.is_present(winner.donor) && is_fetching(choice.view().id, winner.donor)) retry();
+}
+
+void Synchroniser::follow(base::Duration now, const ViewId& view, const MemberId& donor,
+                          const std::vector<MemberId>& joiners, const Replica::Chosen& chosen) {
+  stateless_since_.reset();
+  may_not_found_ = false;
   const TaskId task{++last_task_};
-  if (winner.donor == view_->self) {
-    replica_.resume(view, winner.history);
-    donor_.start(now, task, view, winner.joiners);
-  } else if (std::ranges::binary_search(winner.joiners, view_->self)) {
-    replica_.fetch(now, task, view, winner.donor, winner.history);
-    if (!choice.is_present(winner.donor)) retry();
+  const bool must_load = std::ranges::binary_search(joiners, view_->self);
+  if (donor == view_->self) {
+    if (!joiners.empty()) replica_.release();
+    replica_.resume(view, chosen);
+    donor_.start(now, task, view, joiners);
+  } else if (must_load && is_program_behind()) {
+    replica_.set_aside(chosen);
+    outbox_.add_control(Abort{view}, {donor});
+    needs_retry_ = true;
+  } else if (must_load) {
+    replica_.fetch(now, task, view, donor, chosen);
   } else if (replica_.copy() == Copy::current || replica_.fetching() != nullptr) {
-    replica_.resume(view, winner.history);
+    replica_.resume(view, chosen);
   } else {
     needs_retry_ = true;
   }
@@ -247,17 +354,22 @@ void Synchroniser::retry_or_fail(Error why) {
   if (++failed_transfers_ >= view_->members.size()) failure_ = why;
 }
 
-void Synchroniser::tick(base::Duration now) {
+void Synchroniser::tick(base::Duration now, bool is_reading) {
+  if (turn_ && !is_reading) turn_->since = now;
   const Download* download = replica_.fetching();
   if (download != nullptr && now - download->heard_at() >= config_.timeout) {
     retry_or_fail(Error::no_answer);
   }
-  if (stateless_since_ && !view_->quorate) stateless_since_ = now;
-  if (stateless_since_ && choices_.empty() && now - *stateless_since_ >= config_.timeout) {
+  if (stateless_since_ && (!view_->quorate || may_not_found_)) stateless_since_ = now;
+  if (stateless_since_ && held_.empty() && now - *stateless_since_ >= config_.timeout) {
     failure_ = Error::no_state;
   }
+  const bool cannot_start =
+      replica_.is_first_view_waiting() || (stateless_since_ && may_not_found_);
+  if (cannot_start && claimant_.has_timed_out(now)) failure_ = Error::no_grant;
   // The holders of a current state need some time after their own time-out to end the choice.
-  if (turn_ && replica_.copy() != Copy::current && now - turn_->since >= config_.timeout * 3 / 2) {
+  if (turn_ && replica_.copy() != Copy::current && !turn_->has_asked_to_decide &&
+      now - turn_->since >= config_.timeout * 3 / 2) {
     failure_ = Error::no_answer;
   }
 }
