@@ -15,7 +15,7 @@ GroupProcess process_of(const MemberId& id, const ProcessGroups::Process& proces
 }
 
 ProcessGroups::Process process_of(ProcessEntry&& entry) {
-  return {entry.place.pid, std::move(entry.name), std::move(entry.title), entry.role};
+  return {entry.place.pid, std::move(entry.name), std::move(entry.title), entry.role, entry.copy};
 }
 
 ProcessEntry entry_of(const GroupKey& group, const MemberId& id,
@@ -47,7 +47,7 @@ base::Result<std::uint64_t, EnterError> ProcessGroups::enter(const Entrant& entr
   CHECK(numbered_ || !entrant.is_member);
   if (MUTANT("member_number_reused") && own_.empty()) next_number_ = kFirstMemberNumber;
   place.number = numbered_ ? next_number_++ : place.pid;
-  own_.emplace(place, Own{entrant});
+  own_.emplace(place, Own{entrant, process.copy});
   ++of_user_[entrant.user];
   places_[entrant.receiver].insert(place);
   if (MUTANT("process_hears_before_its_view"))
@@ -114,7 +114,8 @@ bool ProcessGroups::must_wait(ReceiverId receiver) const {
 
 std::optional<base::Buffer> ProcessGroups::poll_word(std::size_t most) {
   if (list_due_) {
-    base::Buffer list = encode(ProcessWord{ring_, own_list(), numbered_});
+    base::Buffer list =
+        encode(ProcessWord{ring_, own_list(), numbered_, numbered_ && sends_copies_});
     if (list.size() > most) return std::nullopt;
     list_due_ = false;
     return list;
@@ -123,7 +124,9 @@ std::optional<base::Buffer> ProcessGroups::poll_word(std::size_t most) {
   const bool numbered = numbered_ && !std::holds_alternative<StopOrder>(wanted_[sent_]);
   // A ring without any list settles before its quorum is known, but a member's view needs that.
   if (numbered && !epoch_ && !MUTANT("member_enters_before_quorum")) return std::nullopt;
-  base::Buffer word = encode(ProcessWord{ring_, wanted_[sent_], numbered});
+  const bool has_copy =
+      numbered && sends_copies_ && std::holds_alternative<ProcessEnters>(wanted_[sent_]);
+  base::Buffer word = encode(ProcessWord{ring_, wanted_[sent_], numbered, has_copy});
   if (word.size() > most) return std::nullopt;
   ++sent_;
   return word;
@@ -133,7 +136,9 @@ ProcessList ProcessGroups::own_list() const {
   ProcessList list{{}, history_, highest_attempt_};
   for (const auto& [place, own] : own_) {
     const MemberId id{self_, place.number};
-    if (own.in) list.processes.push_back(entry_of(place.group, id, groups_.at(place.group).at(id)));
+    if (!own.in) continue;
+    list.processes.push_back(entry_of(place.group, id, groups_.at(place.group).at(id)));
+    list.processes.back().copy = own.copy;
   }
   return list;
 }
@@ -231,10 +236,11 @@ void ProcessGroups::hear(const Processor& sender, ProcessList&& list) {
 void ProcessGroups::settle() {
   take_out_lost(remove_surplus());
   put_in_new();
+  refresh_copy_ids();
   ++view_id_.number;
   for (const auto& [group, members] : groups_) {
     const std::vector<ReceiverId>& to = local_members(group);
-    if (!to.empty()) tell_whole(members, 0, to);
+    if (!to.empty()) tell_whole(group, 0, to);
   }
   known_ = {members_.begin(), members_.end()};
   for (const Processor& departed : departed_) known_.erase(departed);
@@ -311,6 +317,25 @@ void ProcessGroups::put_in_new() {
     tell(group, ViewCause::node_came, {}, std::move(processes));
 }
 
+// A node that has just arrived knows only the lists, so the others must take the same ids from
+// them.
+void ProcessGroups::refresh_copy_ids() {
+  for (const auto& [node, list] : told_) {
+    for (const ProcessEntry& entry : list.processes) {
+      const auto group = groups_.find(entry.place.group);
+      if (group == groups_.end()) continue;
+      const auto member = group->second.find({node, entry.place.number});
+      if (member != group->second.end()) member->second.copy = entry.copy;
+    }
+  }
+  without_copy_id_.clear();
+  for (const auto& [group, members] : groups_) {
+    for (const auto& [id, process] : members) {
+      if (process.lacks_copy_id()) ++without_copy_id_[group];
+    }
+  }
+}
+
 void ProcessGroups::on(const Processor& sender, ProcessEnters&& word) {
   if (!settled_) return;
   const ProcessPlace place = word.process.place;
@@ -326,6 +351,7 @@ void ProcessGroups::on(const Processor& sender, ProcessEnters&& word) {
     ++malformed_;
     return;
   }
+  if (at->second.lacks_copy_id()) ++without_copy_id_[place.group];
   const GroupProcess process = process_of(at->first, at->second);
   tell_change(place.group, ViewCause::entered, process);
   if (sender == self_) {
@@ -337,7 +363,7 @@ void ProcessGroups::on(const Processor& sender, ProcessEnters&& word) {
     if (!own.gone) {
       (own.entrant.is_member ? local_members_ : entered_)
           .join(receiver, std::span(&place.group, 1));
-      if (own.entrant.is_member) tell_whole(members, place.number, {receiver});
+      if (own.entrant.is_member) tell_whole(place.group, place.number, {receiver});
     }
   }
   tell(place.group, ViewCause::entered, {}, {process});
@@ -351,6 +377,8 @@ void ProcessGroups::on(const Processor& sender, ProcessLeaves&& word) {
   if (group == groups_.end()) return;
   const auto member = group->second.extract(MemberId{sender, place.number});
   if (!member) return;  // It has been evicted.
+  if (member.mapped().lacks_copy_id() && --without_copy_id_.at(place.group) == 0)
+    without_copy_id_.erase(place.group);
   const GroupProcess process = process_of(member.key(), member.mapped());
   const ViewCause cause = word.ended ? ViewCause::ended : ViewCause::left;
   tell_change(place.group, cause, process);
@@ -402,14 +430,17 @@ void ProcessGroups::tell_change(const GroupKey& group, ViewCause cause,
                                 const GroupProcess& process) {
   const std::vector<ReceiverId>& to = local_members(group);
   if (!to.empty() || !MUTANT("views_numbered_locally")) ++view_id_.number;
-  if (!to.empty()) events_.emplace_back(ViewChange{view_id_, transitional_, cause, process, to});
+  if (!to.empty())
+    events_.emplace_back(
+        ViewChange{view_id_, transitional_, cause, process, to, uses_grants(group)});
 }
 
-void ProcessGroups::tell_whole(const Members& members, std::uint64_t own_number,
+void ProcessGroups::tell_whole(const GroupKey& group, std::uint64_t own_number,
                                std::vector<ReceiverId> to) {
   WholeView view{view_id_, transitional_, epoch_.value_or(0), own_number, {}, std::move(to)};
+  view.uses_grants = uses_grants(group);
   std::map<std::uint64_t, std::uint8_t> sides;
-  for (const auto& [id, process] : members) {
+  for (const auto& [id, process] : groups_.at(group)) {
     view.members.push_back(process_of(id, process));
     if (settled_) continue;
     // A node whose list has no history is a side of its own.

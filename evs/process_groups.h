@@ -80,6 +80,7 @@ struct WholeView {
   std::uint64_t own_number = 0;       // It is set in the receiver's first view.
   std::vector<GroupProcess> members;  // They are sorted by id.
   std::vector<ReceiverId> to;
+  bool uses_grants = false;  // See ProcessGroups::uses_grants().
 };
 struct ViewChange {
   base::ViewId id;
@@ -87,6 +88,7 @@ struct ViewChange {
   ViewCause cause = ViewCause::entered;
   GroupProcess member;
   std::vector<ReceiverId> to;
+  bool uses_grants = false;
 };
 
 // The receiver's process has no place in a full group. The receiver must end.
@@ -112,6 +114,9 @@ class ProcessGroups {
   const ProcessLimits& limits() const {
     return numbered_ ? kProcessLimits : kUnnumberedProcessLimits;
   }
+
+  // Says whether the cluster has format 13 now. Only then do this node's words carry copy ids.
+  void send_copies(bool sends) { sends_copies_ = sends; }
 
   struct Entrant {
     ReceiverId receiver{};
@@ -204,15 +209,23 @@ class ProcessGroups {
     std::string name;
     std::string title;
     base::MemberRole role = base::MemberRole::stateless;
+    base::CopyId copy{};  // It is empty unless the node's last word about the process had it.
 
     // These are set only for a process of this node. The receiver may be gone.
     std::optional<ReceiverId> receiver{};
     bool is_member = false;
+
+    bool has_state() const { return role != base::MemberRole::stateless; }
+    bool lacks_copy_id() const { return has_state() && copy.number == 0; }
   };
   using Members = std::map<MemberId, Process>;
 
   // Returns the current view, or null if the group is empty.
   const Members* members_of(const GroupKey& group) const;
+  const std::map<GroupKey, Members>& groups() const { return groups_; }
+
+  // Whether every member with a state has a copy id. All nodes agree on this for each view.
+  bool uses_grants(const GroupKey& group) const { return !without_copy_id_.contains(group); }
 
   // Lists the members of these groups after a given position, for display.
   struct Found {
@@ -227,6 +240,7 @@ class ProcessGroups {
  private:
   struct Own {
     Entrant entrant;
+    base::CopyId copy;
     bool gone = false;  // The receiver is gone.
     bool in = false;    // Its view has been delivered.
     bool leaves = false;
@@ -244,8 +258,9 @@ class ProcessGroups {
   std::optional<Entrant> remove_own(const ProcessPlace& place);
   void take_out_lost(const Surplus& surplus);
   void put_in_new();
+  void refresh_copy_ids();
   void tell_change(const GroupKey& group, ViewCause cause, const GroupProcess& process);
-  void tell_whole(const Members& members, std::uint64_t own_number, std::vector<ReceiverId> to);
+  void tell_whole(const GroupKey& group, std::uint64_t own_number, std::vector<ReceiverId> to);
   void tell(const GroupKey& group, ViewCause cause, std::vector<GroupProcess> left,
             std::vector<GroupProcess> joined, std::optional<ReceiverId> leaver = std::nullopt);
   void applied_own();
@@ -261,6 +276,7 @@ class ProcessGroups {
 
   bool numbered_ = false;
   bool always_lists_ = false;
+  bool sends_copies_ = false;
   std::uint64_t next_number_ = kFirstMemberNumber;
   std::uint64_t history_ = 0;  // See ProcessList.
   std::uint64_t highest_attempt_ = 0;
@@ -279,7 +295,8 @@ class ProcessGroups {
   std::map<Processor, ProcessList> told_;
 
   std::map<GroupKey, Members> groups_;
-  std::map<ProcessPlace, Own> own_;  // From enter() until the departure is ordered.
+  std::map<GroupKey, std::size_t> without_copy_id_;  // It counts such members with a state.
+  std::map<ProcessPlace, Own> own_;                  // From enter() until the departure is ordered.
   std::map<ReceiverId, std::set<ProcessPlace>> places_;  // These two index `own_`.
   std::map<std::uint32_t, std::size_t> of_user_;
   std::deque<ProcessWord::Body> wanted_;  // Local words that have not taken effect.

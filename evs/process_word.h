@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/group_grants.h"
 #include "base/group_ids.h"
 #include "base/ids.h"
 
@@ -57,6 +58,7 @@ struct ProcessEntry {
   std::string name;   // The process name, for display.
   std::string title;  // The group name, if the key does not contain it.
   base::MemberRole role = base::MemberRole::stateless;
+  base::CopyId copy{};  // See ProcessWord::has_copies.
 
   static void fields(auto& io, auto& v) {
     io("place", v.place);
@@ -129,6 +131,10 @@ struct ProcessWord {
   base::RingId ring;  // The message is ignored if it is ordered in any other ring.
   Body body;
   bool numbered = false;  // The word has the fields of format 12. A StopOrder never has.
+
+  // The copy ids of the processes follow the body (format 13). Only a numbered ProcessList or
+  // ProcessEnters can have them.
+  bool has_copies = false;
 };
 
 base::Buffer encode(const ProcessWord& word);

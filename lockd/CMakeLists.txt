@@ -18,6 +18,7 @@ ringlock_library(lockd_state MUTABLE COUNTED
     state/command.cc
     state/consistency.cc
     state/failures.cc
+    state/group_copies.cc
     state/hold_rules.cc
     state/http_rules.cc
     state/http_sessions.cc
@@ -92,6 +93,11 @@ ringlock_library(lockd_core MUTABLE COUNTED
     clients/connections/client_connection.cc
     clients/connections/client_scheduler.cc
     clients/connections/connections.cc
+    clients/copies/copy_clients.cc
+    clients/copies/copy_proofs.cc
+    clients/copies/copy_queries.cc
+    clients/copies/group_claims.cc
+    clients/copies/own_copies.cc
     clients/corosync/corosync_clients.cc
     clients/corosync/vote_quorum.cc
     clients/groups/group_flow.cc

@@ -61,6 +61,8 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
                 statistics_, std::move(draw_secret)),
       watcher_clients_(replica, access_, queries, watchers, connections_),
       instance_clients_(config_, self, access_, replica, instances, connections_, statistics_),
+      copy_clients_(config_, self, access_, replica, instances, instance_clients_, connections_,
+                    answers_, statistics_),
       node_requests_(access_, self, replica, instances, connections_, statistics_),
       corosync_clients_(config_, self.node, access_, replica, instance_clients_, connections_,
                         statistics_) {
@@ -110,6 +112,8 @@ void Clients::hang_up(Instant now, ConnectionId id, HangUp how) {
   // which process it is [safety rule 86].
   const bool may_be_forwarded = connection->forwarded || (slot != nullptr && !slot->repeats_up_to);
   if (may_be_forwarded && !MUTANT("forwarder_end_frees_locks")) how = HangUp::broken;
+  if (how == HangUp::closed_by_client && connection->is<stage::Instance>())
+    copy_clients_.on_close_by_client(id);
   if (slot != nullptr && how == HangUp::closed_by_client && !slot->may_be_served_elsewhere()) {
     // Every process that had the socket has closed it: the client's own end [safety rule 10].
     slot->connection.reset();
@@ -156,6 +160,8 @@ void Clients::on(Instant now, ConnectionId id, const Request& request) {
     watcher_clients_.on(now, id, request);
   } else if constexpr (requires { instance_clients_.on(now, id, request); }) {
     instance_clients_.on(now, id, request);
+  } else if constexpr (requires { copy_clients_.on(now, id, request); }) {
+    copy_clients_.on(now, id, request);
   } else if constexpr (requires { node_requests_.on(now, id, request); }) {
     node_requests_.on(now, id, request);
   } else if constexpr (requires { corosync_clients_.on(now, id, request); }) {
@@ -266,6 +272,7 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Close& close) {
   Connection& connection = *connections_.find(id);
   SessionSlot* slot = connections_.slot_of(connection);
   if (slot == nullptr) {
+    if (MUTANT("copies_close_is_proof")) copy_clients_.on_close_by_client(id);
     connections_.part(now, connection);
     return connections_.close(id);
   }
@@ -524,6 +531,7 @@ void Clients::advance(Instant now) {
     answers_.tell_states(now);
   }
   vouching_.advance(now, serving && replica_.tokens_reserved());
+  copy_clients_.advance(now);
   if (!serving || !replica_.tokens_reserved()) return;
   for (const SessionId id : barriers_.take_ignored()) {
     SessionSlot* slot = slots_.find(id);
@@ -553,6 +561,7 @@ void Clients::recheck_waiting(Instant now) {
 
 bool Clients::has_work_left(Instant now) const {
   return (sessions_.is_reviewing() && replica_.table() != nullptr) ||
+         copy_clients_.has_work_left() ||
          (last_rechecked_ && may_tell(now) && replica_.tokens_reserved());
 }
 
@@ -561,7 +570,8 @@ std::optional<base::Duration> Clients::next_timeout() const {
   for (const auto& due :
        {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout(),
         outbox_.next_timeout(), old_libraries_.next_timeout(), corosync_clients_.next_timeout(),
-        http_calls_.next_timeout(), early_renewals_.next_timeout(), vouching_.next_timeout()}) {
+        http_calls_.next_timeout(), early_renewals_.next_timeout(), vouching_.next_timeout(),
+        copy_clients_.next_timeout()}) {
     if (due) next = next ? std::min(*next, *due) : due;
   }
   return next;

@@ -13,6 +13,7 @@
 #include "lockd/clients/admin/node_requests.h"
 #include "lockd/clients/cache/rights.h"
 #include "lockd/clients/connections/connections.h"
+#include "lockd/clients/copies/copy_clients.h"
 #include "lockd/clients/corosync/corosync_clients.h"
 #include "lockd/clients/groups/instance_clients.h"
 #include "lockd/clients/groups/instances.h"
@@ -176,6 +177,7 @@ class Clients {
   Sessions sessions_;
   WatcherClients watcher_clients_;
   InstanceClients instance_clients_;
+  CopyClients copy_clients_;
   NodeRequests node_requests_;
   CorosyncClients corosync_clients_;
 

@@ -177,11 +177,13 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   }
   settings.replica.boot_id = read_boot_id();
   settings.replica.machine_id = read_machine_id();
-  settings.sessions.notes = std::make_shared<NoteFolder>(
-      config, Host{machine_of(settings.replica, record_.record()), settings.replica.boot_id}, log_,
-      [this](ConnectionId id, liblock::Descriptor note) {
-        clients_->pass_descriptor(id, std::move(note));
-      });
+  const Host host{machine_of(settings.replica, record_.record()), settings.replica.boot_id};
+  const auto pass_note = [this](ConnectionId id, liblock::Descriptor note) {
+    clients_->pass_descriptor(id, std::move(note));
+  };
+  settings.sessions.notes = std::make_shared<NoteFolder>(config, host, log_, pass_note);
+  settings.sessions.copy_notes =
+      std::make_shared<NoteFolder>(config, host, log_, pass_note, "copies");
   settings.replica.program = RINGLOCK_VERSION;
   settings.replica.founding_unconfirmed = record_.is_founding_unconfirmed();
   settings.replica.new_uuid = record_.has_new_uuid();

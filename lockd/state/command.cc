@@ -58,6 +58,8 @@ template <> constexpr std::uint8_t kKind<NodeStopping> = 44;
 template <> constexpr std::uint8_t kKind<NodeStopped> = 48;
 template <> constexpr std::uint8_t kKind<Locate> = 49;
 template <> constexpr std::uint8_t kKind<HolderGone> = 50;
+template <> constexpr std::uint8_t kKind<ClaimGroup> = 52;
+template <> constexpr std::uint8_t kKind<UpdateCopies> = 53;
 
 // A command that has grown has a second kind for its new form.
 template <typename Body> constexpr std::uint8_t kGrownKind = 0;
@@ -231,6 +233,8 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
     return refused_without(feature::revocation, revoke->request, "revocation");
   if (std::holds_alternative<Locate>(body) || std::holds_alternative<HolderGone>(body))
     return OlderForm{feature::machines.format, Purge{}};
+  if (std::holds_alternative<ClaimGroup>(body) || std::holds_alternative<UpdateCopies>(body))
+    return OlderForm{feature::group_grants.format, Purge{}};
   if (auto form = form_without_whole_failures(body)) return form;
   if (auto form = form_without_retention(body)) return form;
   if (auto form = form_without_ranges(body)) return form;

@@ -21,6 +21,7 @@
 #include "liblock/protocol/operations.h"
 #include "lockd/members/member_set.h"
 #include "lockd/state/barrier_commands.h"
+#include "lockd/state/group_commands.h"
 #include "lockd/state/http_commands.h"
 #include "lockd/state/request.h"
 
@@ -396,7 +397,8 @@ struct Command {
                    BarrierCancel, BarrierDelete, BarrierAcknowledge, BarrierTimeOut, ChangeMembers,
                    EndDeadlock, Publish, KeepLock, HoldTick, NodePresent, SetPermissions,
                    RaiseLease, Revoke, OpenHttp, RenewHttp, CloseHttp, OperateHttp, Recover,
-                   ConfirmFencing, NodeStopping, NodeStopped, Locate, HolderGone>;
+                   ConfirmFencing, NodeStopping, NodeStopped, Locate, HolderGone, ClaimGroup,
+                   UpdateCopies>;
 
   // The regular configuration in which it was multicast, as its RingMessage says. Numbered in
   // another, it is dropped by all.

@@ -62,6 +62,7 @@ void State::Loader::read_head() {
     state_.machines_ = Machines::deserialize(head);
     state_.sessions_.deserialize_hosts(head);
   }
+  if (state_.has(feature::group_grants)) state_.copies_ = GroupCopies::deserialize(head);
   if (state_.has(feature::shares) != shares) head.fail();
   failed_ = !barriers || !head.finish();
   if (barriers) state_.barriers_ = std::move(*barriers);

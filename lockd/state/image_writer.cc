@@ -77,6 +77,7 @@ void State::write_head(base::Buffer& out) const {
     machines_.serialize(writer);
     sessions_.serialize_hosts(writer);
   }
+  if (has(feature::group_grants)) copies_.serialize(writer);
   set_length(out, begin);
 }
 

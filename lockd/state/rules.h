@@ -6,6 +6,7 @@
 #include <type_traits>
 
 #include "lockd/state/barrier_rules.h"
+#include "lockd/state/group_rules.h"
 #include "lockd/state/hold_rules.h"
 #include "lockd/state/http_rules.h"
 #include "lockd/state/lease_rules.h"
@@ -37,6 +38,7 @@ class State::Rules {
     return {context(), state_.failures_, state_.sessions_, state_.locks_, state_.changes_};
   }
   MachineRules machines() const { return {context(), state_.machines_, state_.sessions_}; }
+  GroupRules groups() const { return {context(), state_.copies_, state_.locks_}; }
   HoldRules holds() const { return {context(), state_.holds_, state_.locks_, state_.changes_}; }
   LeaseRules leases() const {
     return {context(), state_.terms_, state_.longest_lease_, state_.sessions_};
@@ -84,6 +86,8 @@ class State::Rules {
       node_returns().on(step, body);
     } else if constexpr (Applies<MachineRules, Body>) {
       machines().on(step, body);
+    } else if constexpr (Applies<GroupRules, Body>) {
+      groups().on(step, body);
     } else {
       state_.on(step, body);
     }

@@ -433,6 +433,7 @@ void State::follow_format() {
   if (!has(feature::retention)) failures_ = {};
   if (!has(feature::whole_failures)) failures_.drop_details();
   if (!has(feature::machines)) Rules(*this).machines().forget_all();
+  if (!has(feature::group_grants)) copies_ = {};
   while (!has(feature::absent_waiters) && !sessions_.absent().empty()) {
     const Session& session = *sessions_.find(*sessions_.absent().begin());
     sessions_.orphan(session.id, RingId(*session.ring_of_orphan()));
@@ -564,6 +565,7 @@ std::uint64_t State::digest() const {
   digest = dlm::mix(digest, barriers_.digest());
   digest = dlm::mix(digest, static_cast<std::uint64_t>(longest_lease_.count()));
   if (!holds_.all().empty()) digest = dlm::mix(digest, holds_.digest());
+  if (!copies_.all().empty()) digest = dlm::mix(digest, copies_.digest());
   if (membership_) digest = dlm::mix(digest, membership_digest_);
   if (terms_) digest = dlm::mix(digest, terms_->digest());
   for (const auto& [session, lockspace] : drops_) {

@@ -27,6 +27,7 @@
 #include "lockd/state/command.h"
 #include "lockd/state/effects.h"
 #include "lockd/state/failures.h"
+#include "lockd/state/group_copies.h"
 #include "lockd/state/http_sessions.h"
 #include "lockd/state/lease_terms.h"
 #include "lockd/state/lockspace_table.h"
@@ -244,6 +245,8 @@ class State final : private StateCore {
 
   const MinimumHolds& minimum_holds() const { return holds_; }
 
+  const GroupCopies& group_copies() const { return copies_; }
+
   const StoredResults& stored_results() const { return results_; }
 
   // The marks of the retaining lockspaces. A mark is in effect once its lockspace has no cached
@@ -387,6 +390,7 @@ class State final : private StateCore {
   NodeBoots boots_;
   Machines machines_;
   Failures failures_;
+  GroupCopies copies_;
   PendingDrops drops_;
   std::optional<RingId> cold_;
 

@@ -208,6 +208,9 @@ std::vector<lockd::Command> commands() {
                     {RequestId{10},
                      {{session, generation, RequestId{2}, Token{11}, dlm::Mode::ex, {}}}}}},
            DropOrphans{request(16), kOne.node, 0, "default"},
+           ClaimGroup{
+               {}, {}, {}, 0, false, {kOne, 7}, 0, {{{5, 1, true}, {kOne, 7}, 7, "p", true}}},
+           UpdateCopies{{}, {{{5, 1, true}, {kOne, 7}, 9}}, {{6, 9}}},
            Cancel{request(4), RequestId{3}},
            Release{request(5), RequestId{1}, Token{2}},
            BarrierCreate{request(6), "default", "b", {{2, {}, {}, true}, false, 500}},
@@ -439,6 +442,9 @@ void of_requests(Seeds& seeds) {
        GroupSend{true, true, {}, text("offer")},
        GroupSend{false, false, {{kOne, evs::kFirstMemberNumber}}, text("direct")},
        EvsProcessesQuery{2, {}, true}, EvsExit{3, group}},
+      {evs, GroupEnter{1, group, 7, "member", base::MemberRole::joiner, true, {5, 1, true}},
+       GrantClaim{{}, GrantClaim::Purpose::create, {}, 0, false, true, {{kOne, 7}}},
+       CopyStatus{9, true}, CopiesQuery{2, {}, {}}, GiveUpCopies{3, group, 5}},
       {query, StopNode{1, NodeId{2}, "reason"}, ChangeKey{2, false, {"key", 2, "v"}},
        ChangeKey{3, true, {"key", 0, ""}}, KeysQuery{4, ""}}};
   for (const auto& conversation : conversations) {
@@ -587,6 +593,9 @@ void of_responses(Seeds& seeds) {
       GroupView{{}, false, 1, 7, {{{kOne, 7}, 7, "p"}}},
       GroupChange{{}, false, GroupChange::Cause::entered, {{kThree, 7}, 7, "q"}},
       GroupDelivery{{kThree, 7}, true, false, false, false, {}},
+      GroupChange{{}, false, GroupChange::Cause::left, {{kThree, 7}, 7, "q"}, true},
+      GrantVerdict{{}, GrantVerdict::Outcome::refused, 0, false, "advice"},
+      Copies{1, true, {{{}, {kOne, 7}, 5, 7, "p", CopyState::complete, true, 9}}},
       GroupReceipt{true},
       Refused{Refusal::too_slow, "advice"}};
   Buffer locks;

@@ -104,7 +104,7 @@ ringlock_test(lockd_load_test MUTABLE
     lockd/state/purge_test.cc
   LINKS test_cluster)
 ringlock_test(lockd_groups_test MUTABLE
-  SOURCES lockd/clients/group_members_test.cc
+  SOURCES lockd/clients/group_claims_test.cc lockd/clients/group_members_test.cc lockd/state/group_copies_test.cc
   LINKS test_cluster liblock_core)
 ringlock_test(gateway_test
   SOURCES lockd/web/gateway_test.cc lockd/web/session_relay_test.cc

@@ -58,6 +58,14 @@ struct QuorumRuleChanged {
   base::NodeId node{};
 };
 
+// This daemon has asked the table to end entries of copies that may still exist.
+struct CopiesGivenUp {
+  base::GroupKey group;
+  UpdateCopies::Cause cause = UpdateCopies::Cause::given_up;
+  std::size_t copies = 0;
+  std::optional<Peer> by{};  // This client has asked for it, or has the old library.
+};
+
 struct DaemonStopping {
   std::size_t sessions = 0;
 };
@@ -75,6 +83,6 @@ struct EventsDropped {
 using DaemonEvent =
     std::variant<ClientRefused, ClientDropped, RequestDenied, SessionLost, ConfigurationChanged,
                  PhaseChanged, QuorumRuleChanged, DaemonStopping, DaemonFailed, EventsDropped,
-                 ExpiredOrphans, LostLocks, RevokedGrant, NewFailure, RecoveryStep>;
+                 ExpiredOrphans, LostLocks, RevokedGrant, NewFailure, RecoveryStep, CopiesGivenUp>;
 
 }  // namespace lockd

@@ -55,6 +55,19 @@ void GroupFlow::watch(Instant now, ConnectionId reader, const Reading& reading) 
   }
 }
 
+void GroupFlow::forget(ConnectionId reader) {
+  behind_.erase(reader);
+  requested_until_.erase(reader);
+}
+
+void GroupFlow::request_pause(Instant now, ConnectionId reader, bool is_needed) {
+  if (is_needed) {
+    requested_until_[reader] = now.boot + kRequestedPause;
+  } else {
+    requested_until_.erase(reader);
+  }
+}
+
 bool GroupFlow::Behind::is_waited_for(Instant now) const {
   return now.boot - since.boot < kPatience || MUTANT("groups_wait_for_ever");
 }
@@ -70,10 +83,12 @@ bool GroupFlow::is_left_behind(Instant now, ConnectionId reader) const {
 }
 
 std::optional<std::vector<ConnectionId>> GroupFlow::poll_word(Instant now) {
+  std::erase_if(requested_until_, [&](const auto& request) { return now.boot >= request.second; });
   std::vector<ConnectionId> readers;
   for (const auto& [reader, behind] : behind_) {
-    if (behind.is_waited_for(now)) readers.push_back(reader);
+    if (behind.is_waited_for(now) && !requested_until_.contains(reader)) readers.push_back(reader);
   }
+  for (const auto& [reader, until] : requested_until_) readers.push_back(reader);
   if (readers == said_for_ && (readers.empty() || repeat_at_)) return std::nullopt;
   said_for_ = readers;
   repeat_at_ = readers.empty() ? std::nullopt : std::optional(now.boot + kPause / 2);

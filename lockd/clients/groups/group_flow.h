@@ -33,6 +33,9 @@ class GroupFlow {
   // A word to pause holds for this long, and is repeated at half of it: who said it may be gone.
   static constexpr base::Duration kPause = std::chrono::milliseconds(100);
 
+  // A reader that asks for a pause counts as behind for this long.
+  static constexpr base::Duration kRequestedPause = std::chrono::seconds(1);
+
   // The word on the ring. It replaces the sender's previous word, and an empty one ends its pause.
   struct Word {
     bool all_groups = false;               // The only pause that formats 1 to 5 know.
@@ -50,7 +53,10 @@ class GroupFlow {
     std::uint64_t taken = 0;  // All that it ever took.
   };
   void watch(Instant now, ConnectionId reader, const Reading& reading);
-  void forget(ConnectionId reader) { behind_.erase(reader); }
+  void forget(ConnectionId reader);
+
+  // A member that must keep reading, although its program cannot take messages yet, says so itself.
+  void request_pause(Instant now, ConnectionId reader, bool is_needed);
 
   // Whether there is such a reader.
   bool waits(Instant now) const;
@@ -91,6 +97,7 @@ class GroupFlow {
   };
 
   std::map<ConnectionId, Behind> behind_;
+  std::map<ConnectionId, base::Duration> requested_until_;
   std::vector<ConnectionId> said_for_;  // The readers that the last word covered.
   std::optional<base::Duration> repeat_at_;
   std::map<base::Processor, Pause> paused_;

@@ -76,10 +76,13 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsMultic
   if (const auto taken = instances_.multicast(id, message); !taken) refuse(now, id, taken.error());
 }
 
-void InstanceClients::on(Instant now, ConnectionId id, const protocol::GroupSend& message) {
-  if (!is_instance(now, id)) return;
+bool InstanceClients::may_use_own_group(Instant now, ConnectionId id) {
   const base::GroupKey* const group = instances_.group_of_member(id);
-  if (group != nullptr && !may_use(now, id, std::span(group, 1))) return;
+  return group == nullptr || may_use(now, id, std::span(group, 1));
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::GroupSend& message) {
+  if (!is_instance(now, id) || !may_use_own_group(now, id)) return;
   if (const auto taken = instances_.send(id, message); !taken) refuse(now, id, taken.error());
 }
 
@@ -151,17 +154,21 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsEnter&
                                    : protocol::EvsDenial::too_old);
 }
 
-void InstanceClients::on(Instant now, ConnectionId id, const protocol::GroupEnter& wish) {
-  if (!is_instance(now, id) || !may_use(now, id, wish.group, "")) return;
+bool InstanceClients::enter(Instant now, ConnectionId id, const protocol::GroupEnter& wish) {
+  if (!is_instance(now, id) || !may_use(now, id, wish.group, "")) return false;
   prepare_entry(id);
   // A node that has not joined the cluster yet does not know its access rules.
-  answer(id, wish.query,
-         knows_processes(replica_) ? instances_.enter(id, wish) : protocol::EvsDenial::too_old);
+  const std::optional<protocol::EvsDenial> denial =
+      knows_processes(replica_) ? instances_.enter(id, wish) : protocol::EvsDenial::too_old;
+  answer(id, wish.query, denial);
+  return !denial;
 }
 
-void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsExit& wish) {
-  if (!is_instance(now, id)) return;
-  answer(id, wish.query, instances_.exit(id, wish.group));
+bool InstanceClients::exit(Instant now, ConnectionId id, const protocol::EvsExit& wish) {
+  if (!is_instance(now, id)) return false;
+  const std::optional<protocol::EvsDenial> denial = instances_.exit(id, wish.group);
+  answer(id, wish.query, denial);
+  return !denial;
 }
 
 void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsFollow& wish) {

@@ -38,10 +38,15 @@ class InstanceClients {
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsPosted& posted);
 
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsEnter& wish);
-  void on(Instant now, ConnectionId id, const liblock::protocol::EvsExit& wish);
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsFollow& wish);
-  void on(Instant now, ConnectionId id, const liblock::protocol::GroupEnter& wish);
   void on(Instant now, ConnectionId id, const liblock::protocol::GroupSend& message);
+
+  // These answer the client, and return whether the request has taken effect.
+  bool enter(Instant now, ConnectionId id, const liblock::protocol::GroupEnter& wish);
+  bool exit(Instant now, ConnectionId id, const liblock::protocol::EvsExit& wish);
+
+  // It returns false and refuses a member that a rule now keeps out of its group.
+  bool may_use_own_group(Instant now, ConnectionId id);
 
   // Any client may ask. Groups that it may not read are omitted.
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsGroupsQuery& query);

@@ -18,7 +18,7 @@ struct InstanceNews {
                liblock::protocol::EvsQuorum, liblock::protocol::GroupDeliveryView,
                liblock::protocol::GroupDelivery, liblock::protocol::GroupReceipt,
                liblock::protocol::GroupView, liblock::protocol::GroupChange,
-               liblock::protocol::Refused>
+               liblock::protocol::GrantVerdict, liblock::protocol::Refused>
       response;
 };
 

@@ -111,8 +111,8 @@ bool knows_group_pauses(const Replica& replica) {
 }
 
 void Instances::follow_format(const Replica& replica) {
-  if (processes_.is_numbered()) return;
   const MemberSetPtr set = replica.member_set();
+  processes_.send_copies(set != nullptr && set->format >= feature::group_grants.format);
   if (set != nullptr && set->format >= feature::group_members.format) processes_.use_numbers();
 }
 
@@ -130,11 +130,12 @@ std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection, con
 
 std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,
                                                     const protocol::GroupEnter& wish) {
-  const Instance& instance = instances_.at(connection);
+  Instance& instance = instances_.at(connection);
   if (!processes_.is_numbered()) return protocol::EvsDenial::too_old;
   if (instance.has_entered) return protocol::EvsDenial::too_many;
+  instance.wants_details = wish.detailed;
   return admit(connection, {receiver(connection), instance.uid, std::nullopt, true},
-               {{wish.group, wish.pid}, wish.name, "", wish.role});
+               {{wish.group, wish.pid}, wish.name, "", wish.role, wish.copy});
 }
 
 std::optional<protocol::EvsDenial> Instances::admit(ConnectionId connection,
@@ -180,7 +181,7 @@ std::optional<protocol::EvsDenial> Instances::exit(ConnectionId connection,
                                                    const base::GroupKey& group) {
   Instance& instance = instances_.at(connection);
   if (instance.entered.erase(group) == 0) return protocol::EvsDenial::not_there;
-  if (instance.waiting.empty()) {
+  if (!instance.has_waiting()) {
     processes_.leave(receiver(connection), group);
   } else {
     instance.waiting.push_back({{}, 0, {}, group});
@@ -199,6 +200,10 @@ const base::GroupKey* Instances::group_of_member(ConnectionId connection) const 
   const Instance& instance = instances_.at(connection);
   return instance.is_member && !instance.entered.empty() ? &instance.entered.begin()->first
                                                          : nullptr;
+}
+
+base::MemberId Instances::id_of_member(ConnectionId connection) const {
+  return {processes_.self(), instances_.at(connection).entered.begin()->second.number};
 }
 
 void Instances::follow(ConnectionId connection, bool is_quiet) {
@@ -240,8 +245,12 @@ base::Result<void, MulticastError> Instances::send(ConnectionId connection,
   if (group_of_member(connection) == nullptr || !message.is_valid())
     return base::error(MulticastError::invalid);
   Instance& instance = instances_.at(connection);
-  const auto queued = enqueue(connection, instance,
-                              protocol::group_cost(message.to.size(), message.payload.size()));
+  // An older library relies on the order of all its messages.
+  const bool may_overtake =
+      message.control && instance.wants_details && !MUTANT("copies_control_never_overtakes");
+  const auto queued =
+      enqueue(connection, instance, protocol::group_cost(message.to.size(), message.payload.size()),
+              may_overtake);
   if (!queued) return base::error(queued.error());
   Waiting& waiting = **queued;
   waiting.service = message.safe ? evs::Service::safe : evs::Service::agreed;
@@ -256,7 +265,8 @@ base::Result<void, MulticastError> Instances::send(ConnectionId connection,
 
 base::Result<Instances::Waiting*, MulticastError> Instances::enqueue(ConnectionId connection,
                                                                      Instance& instance,
-                                                                     std::uint64_t cost) {
+                                                                     std::uint64_t cost,
+                                                                     bool may_overtake) {
   const std::uint64_t unsent = instance.given - instance.taken + cost;
   if (unsent > protocol::kEvsWindow && !MUTANT("groups_window_ignored"))
     return base::error(MulticastError::window);
@@ -265,19 +275,22 @@ base::Result<Instances::Waiting*, MulticastError> Instances::enqueue(ConnectionI
     return base::error(MulticastError::memory);
   instance.unsent.set(MemoryBudget::in_steps(unsent));
   instance.given += cost;
-  if (instance.waiting.empty()) {
+  if (!instance.has_waiting()) {
     std::list<ConnectionId>& of_user = users_.at(instance.uid).turns;
     if (of_user.empty()) turns_.push_back(instance.uid);
     of_user.push_back(connection);
   }
-  Waiting& waiting = instance.waiting.emplace_back();
+  Waiting& waiting =
+      may_overtake ? instance.controls.emplace_back() : instance.waiting.emplace_back();
   waiting.cost = cost;
+  waiting.order = instance.given;
   return &waiting;
 }
 
 void Instances::mute(ConnectionId connection) {
   const auto found = instances_.find(connection);
   if (found == instances_.end()) return;
+  if (found->second.is_member && !found->second.muted) ended_members_.push_back(connection);
   found->second.muted = true;
   flow_.forget(connection);
   backlogged_.erase(connection);
@@ -290,7 +303,7 @@ void Instances::close(ConnectionId connection) {
   const auto found = instances_.find(connection);
   if (found == instances_.end()) return;
   found->second.closed = true;
-  if (found->second.waiting.empty()) remove(connection);
+  if (!found->second.has_waiting()) remove(connection);
 }
 
 void Instances::remove(ConnectionId connection) {
@@ -373,10 +386,20 @@ bool Instances::is_paused(ConnectionId connection) {
   return now_.boot < instance.paused_until;
 }
 
+bool Instances::is_control_next(ConnectionId connection) {
+  const Instance& instance = instances_.at(connection);
+  if (instance.controls.empty()) return false;
+  return instance.waiting.empty() || instance.waiting.front().leaves ||
+         instance.controls.front().order < instance.waiting.front().order || is_paused(connection);
+}
+
 std::list<ConnectionId>::iterator Instances::next_sender(User& user) {
+  const auto must_wait = [this](ConnectionId sender) {
+    return (flow_.has_pauses() && !is_control_next(sender) && is_paused(sender)) ||
+           processes_.must_wait(receiver(sender));
+  };
   auto turn = user.last_blocked ? std::next(*user.last_blocked) : user.turns.begin();
-  while (turn != user.turns.end() && (is_paused(*turn) || processes_.must_wait(receiver(*turn))))
-    user.last_blocked = turn++;
+  while (turn != user.turns.end() && must_wait(*turn)) user.last_blocked = turn++;
   return turn;
 }
 
@@ -389,13 +412,15 @@ std::optional<GroupMulticast> Instances::poll_multicast(std::size_t room) {
     if (turn == senders.end()) continue;
     const ConnectionId connection = *turn;
     Instance& instance = instances_.at(connection);
+    const bool is_control = !instance.controls.empty() && is_control_next(connection);
+    const Waiting& first = is_control ? instance.controls.front() : instance.waiting.front();
     // A byte more says whose message it is (PayloadKind of lockd/daemon.h).
-    if (instance.waiting.front().message.size() + 1 > room) return std::nullopt;
-    GroupMulticast next = take_next(connection, instance);
-    end_turn(senders, turn, !instance.waiting.empty());
+    if (first.message.size() + 1 > room) return std::nullopt;
+    GroupMulticast next = take_next(connection, instance, is_control);
+    end_turn(senders, turn, instance.has_waiting());
     if (senders.empty() || !MUTANT("groups_user_keeps_turn"))
       end_turn(turns_, user, !senders.empty());
-    if (instance.closed && instance.waiting.empty()) {
+    if (instance.closed && !instance.has_waiting()) {
       remove(connection);
     } else {
       credit(connection, instance);
@@ -405,13 +430,18 @@ std::optional<GroupMulticast> Instances::poll_multicast(std::size_t room) {
   return std::nullopt;
 }
 
-GroupMulticast Instances::take_next(ConnectionId connection, Instance& instance) {
-  Waiting next = std::move(instance.waiting.front());
-  instance.waiting.pop_front();
+GroupMulticast Instances::take_next(ConnectionId connection, Instance& instance, bool is_control) {
+  Waiting next = std::move(is_control ? instance.controls.front() : instance.waiting.front());
+  if (is_control) {
+    instance.controls.pop_front();
+  } else {
+    instance.waiting.pop_front();
+  }
   instance.taken += next.cost;
   instance.unsent.set(MemoryBudget::in_steps(instance.given - instance.taken));
   ++statistics_.sent;
-  while (!instance.waiting.empty() && instance.waiting.front().leaves) {
+  while (instance.controls.empty() && !instance.waiting.empty() &&
+         instance.waiting.front().leaves) {
     processes_.leave(receiver(connection), *instance.waiting.front().leaves);
     instance.waiting.pop_front();
   }
@@ -419,7 +449,7 @@ GroupMulticast Instances::take_next(ConnectionId connection, Instance& instance)
 }
 
 void Instances::credit(ConnectionId connection, Instance& instance) {
-  const bool due = (instance.waiting.empty() && !instance.is_quiet) ||
+  const bool due = (!instance.has_waiting() && !instance.is_quiet) ||
                    instance.taken - instance.told >= kCreditPortion;
   if (due && !instance.muted) credits_.insert(connection);
 }
@@ -492,11 +522,31 @@ void Instances::announce(const evs::GroupsSettled& settled) {
   router_.on_settled(news_);
 }
 
+// An older library cannot read a view that says `uses_grants`.
+template <typename View>
+void Instances::announce_to_members(const std::vector<evs::ReceiverId>& receivers, View view) {
+  std::vector<ConnectionId> to = connections(receivers);
+  std::vector<ConnectionId> older;
+  std::erase_if(to, [&](ConnectionId one) {
+    const auto found = instances_.find(one);
+    if (!view.uses_grants || found == instances_.end() || found->second.wants_details) return false;
+    older.push_back(one);
+    return true;
+  });
+  if (!older.empty()) {
+    View plain = view;
+    plain.uses_grants = false;
+    news_.push_back({std::move(older), std::move(plain)});
+  }
+  if (!to.empty()) news_.push_back({std::move(to), std::move(view)});
+}
+
 void Instances::announce(const evs::WholeView& view) {
-  protocol::GroupView told{view.id, view.transitional, view.epoch, view.own_number, {}};
+  protocol::GroupView told{view.id, view.transitional, view.epoch, view.own_number,
+                           {},      view.uses_grants};
   for (const evs::GroupProcess& member : view.members)
     told.members.push_back(group_peer_of(member));
-  news_.push_back({connections(view.to), std::move(told)});
+  announce_to_members(view.to, std::move(told));
 }
 
 void Instances::announce(const evs::ViewChange& change) {
@@ -504,9 +554,9 @@ void Instances::announce(const evs::ViewChange& change) {
   Cause cause = Cause::entered;
   if (change.cause == evs::ViewCause::left) cause = Cause::left;
   if (change.cause == evs::ViewCause::ended) cause = Cause::ended;
-  news_.push_back(
-      {connections(change.to),
-       protocol::GroupChange{change.id, change.transitional, cause, group_peer_of(change.member)}});
+  announce_to_members(change.to,
+                      protocol::GroupChange{change.id, change.transitional, cause,
+                                            group_peer_of(change.member), change.uses_grants});
 }
 
 void Instances::announce(const evs::Evicted& evicted) {
@@ -547,8 +597,8 @@ void Instances::check_invariants() const {
   for (const auto& [connection, instance] : instances_) {
     CHECK(instance.given - instance.taken <= protocol::kEvsWindow);
     CHECK(!instance.closed || instance.muted);
-    CHECK(!instance.closed || !instance.waiting.empty());
-    waiting += instance.waiting.empty() ? 0 : 1;
+    CHECK(!instance.closed || instance.has_waiting());
+    waiting += instance.has_waiting() ? 1 : 0;
   }
   std::size_t turns = 0;
   for (const std::uint32_t uid : turns_) {

@@ -14,6 +14,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -84,7 +85,7 @@ class Instances {
   bool join(ConnectionId connection, std::span<const base::GroupKey> groups);
   void leave(ConnectionId connection, std::span<const base::GroupKey> groups);
 
-  // Begins to number members once the cluster's format allows it.
+  // Numbers the members and announces their copy ids, as far as the cluster's format allows it.
   void follow_format(const Replica& replica);
 
   // Process groups. The answers are at once; views follow by poll_news().
@@ -116,6 +117,12 @@ class Instances {
   // Returns the group of an instance that has sent GroupEnter and has not left, or else null.
   const base::GroupKey* group_of_member(ConnectionId connection) const;
 
+  // Returns the id of such an instance.
+  base::MemberId id_of_member(ConnectionId connection) const;
+
+  // Returns the instances with GroupEnter that have ended since the last call.
+  std::vector<ConnectionId> take_ended_members() { return std::exchange(ended_members_, {}); }
+
   // These take a message for the ring, or nothing after an error.
   base::Result<void, MulticastError> multicast(ConnectionId connection,
                                                const liblock::protocol::EvsMulticastView& message);
@@ -130,6 +137,11 @@ class Instances {
 
   // GroupFlow::kBehindBytes are unread. Only such readers are watched, until they have caught up.
   void note_backlog(ConnectionId reader) { backlogged_.insert(reader); }
+
+  // See GroupFlow.
+  void request_pause(Instant now, ConnectionId reader, bool is_needed) {
+    flow_.request_pause(now, reader, is_needed);
+  }
 
   // How far each has read; to be called before poll_word() and poll_multicast().
   void watch_readers(Instant now,
@@ -195,6 +207,7 @@ class Instances {
     std::optional<base::GroupKey> leaves{};  // No message: the instance leaves this group.
     bool of_member = false;
     bool control = false;
+    std::uint64_t order = 0;  // It increases with each message of the instance.
   };
   struct Entered {
     std::uint64_t number = 0;
@@ -215,9 +228,12 @@ class Instances {
     std::uint64_t taken = 0;  // Of that, handed to the ring.
     std::uint64_t told = 0;   // Of that, told to the client.
     std::deque<Waiting> waiting;
+    std::list<Waiting> controls;  // These may overtake the others during a pause.
     base::Duration paused_until = base::Duration::min();  // Cached for the first waiting message.
     std::uint64_t paused_in = 0;  // The cache is valid while this equals `pause_changes_`.
     std::map<base::GroupKey, Entered> entered;  // A group is listed until the request to leave.
+
+    bool has_waiting() const { return !waiting.empty() || !controls.empty(); }
   };
 
   struct User {
@@ -236,9 +252,12 @@ class Instances {
                                                     evs::ProcessGroups::Entrant entrant,
                                                     const evs::ProcessEntry& process);
   base::Result<Waiting*, MulticastError> enqueue(ConnectionId connection, Instance& instance,
-                                                 std::uint64_t cost);
+                                                 std::uint64_t cost, bool may_overtake = false);
+  bool is_control_next(ConnectionId connection);
   std::list<ConnectionId>::iterator next_sender(User& user);
-  GroupMulticast take_next(ConnectionId connection, Instance& instance);
+  GroupMulticast take_next(ConnectionId connection, Instance& instance, bool is_control);
+  template <typename View>
+  void announce_to_members(const std::vector<evs::ReceiverId>& receivers, View view);
   void announce(const evs::GroupView& view);
   void announce(const evs::GroupsSettled& settled);
   void announce(const evs::WholeView& view);
@@ -264,6 +283,7 @@ class Instances {
   Instant now_;                     // Of the last watch_readers().
   std::list<std::uint32_t> turns_;  // The users that have a message waiting, each once.
   std::set<ConnectionId> credits_;
+  std::vector<ConnectionId> ended_members_;
   liblock::protocol::EvsConfiguration configuration_;
 
   // Every message needs these, so their memory is reused.

@@ -112,6 +112,14 @@ struct SessionsConfig {
   bool has_machine_id = false;
   std::shared_ptr<NoteStore> notes;
 
+  // This keeps a note for each local copy of a group's state. It may be null too.
+  std::shared_ptr<NoteStore> copy_notes;
+
+  // A table without any record of a group creates none while copies may still return. That lasts
+  // as long as the table is cold, within these bounds.
+  base::Duration copy_window_min = std::chrono::seconds(3);
+  base::Duration copy_window_max = std::chrono::seconds(15);
+
   // What corosync's programs learn about the configuration. `settings` are those at the start.
   liblock::protocol::CorosyncInfo corosync;
 

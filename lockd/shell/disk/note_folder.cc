@@ -57,8 +57,9 @@ std::uint64_t inode_of(int fd) {
 
 }  // namespace
 
-NoteFolder::NoteFolder(const Config& config, const Host& host, Log& log, Pass pass)
-    : folder_(config.socket + ".notes." + hex_digits(host.machine, 16)),
+NoteFolder::NoteFolder(const Config& config, const Host& host, Log& log, Pass pass,
+                       const std::string& kind)
+    : folder_(config.socket + "." + kind + "." + hex_digits(host.machine, 16)),
       boot_file_(config.state_dir + "/boot"),
       boot_(host.boot),
       is_in_memory_(lockd::is_in_memory(config.socket)),
@@ -69,7 +70,9 @@ bool NoteFolder::report_failure(const std::string& path, int error) const {
   log_.repeated(LogLevel::warning, "a note about holders cannot be kept",
                 {{"file", path},
                  {"cause", std::generic_category().message(error)},
-                 {"effect", "retained locks may need a reboot of this node or a confirmation"},
+                 {"effect",
+                  "retained locks and absent copies of groups may need a reboot of this node or an "
+                  "administrator"},
                  {"advice", "check the free space and the permissions"}});
   return false;
 }

@@ -17,7 +17,9 @@ class NoteFolder final : public NoteStore {
  public:
   using Pass = std::function<void(ConnectionId, liblock::Descriptor)>;
 
-  NoteFolder(const Config& config, const Host& host, Log& log, Pass pass);
+  // `kind` is part of the folder's name.
+  NoteFolder(const Config& config, const Host& host, Log& log, Pass pass,
+             const std::string& kind = "notes");
 
   std::optional<std::uint64_t> recorded_boot() const override;
   void record_boot() override;

@@ -121,6 +121,13 @@ std::vector<Flood> all_floods() {
       {"GroupEnter", HelloKind::evs, GroupEnter{1, {}, 1, "flood"}},
       {"GroupSend", HelloKind::evs,
        GroupSend{true, true, std::vector<base::MemberId>(kViewProcessesMax), {}}},
+      {"GrantClaim", HelloKind::evs,
+       GrantClaim{.view = {},
+                  .position = {},
+                  .heard = std::vector<base::MemberId>(GrantClaim::kHeardMax)}},
+      {"CopyStatus", HelloKind::evs, CopyStatus{}},
+      {"CopiesQuery", HelloKind::query, CopiesQuery{}},
+      {"GiveUpCopies", HelloKind::query, GiveUpCopies{}},
   };
 }
 

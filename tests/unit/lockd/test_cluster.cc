@@ -141,6 +141,7 @@ void Cluster::start(std::size_t index) {
   };
   DaemonConfig settings = DaemonConfig::from(config);
   if (notes_of) settings.sessions.notes = notes_of(index);
+  if (copy_notes_of) settings.sessions.copy_notes = copy_notes_of(index);
   settings.sessions.rights.new_places = [this](ConnectionId connection) {
     return places[connection] = std::make_shared<protocol::LentPlaces>();
   };

@@ -96,6 +96,7 @@ class Cluster {
   // Changes the configuration of a node at each later start.
   std::function<void(std::size_t node, ReplicaConfig&)> configure;
   std::function<std::shared_ptr<NoteStore>(std::size_t node)> notes_of;
+  std::function<std::shared_ptr<NoteStore>(std::size_t node)> copy_notes_of;
 
   explicit Cluster(std::size_t nodes, bool witness_last = false, Format reads = kFormatOfLists,
                    std::uint64_t token_range = ReplicaConfig().token_range);

@@ -55,6 +55,7 @@ struct Program {
     carry(connection, client);
     std::string all;
     while (auto event = connection.poll_event()) {
+      if (std::holds_alternative<group::GrantVerdict>(*event)) continue;
       all += all.empty() ? "" : " ";
       all += std::visit([this](const auto& one) { return this->note(one); }, *event);
     }
@@ -77,6 +78,7 @@ struct Program {
   static std::string note(const group::Receipt& receipt) {
     return receipt.delivered ? "delivered" : "undeliverable";
   }
+  static std::string note(const group::GrantVerdict&) { return {}; }
 
   void send(const std::string& text, std::vector<base::MemberId> to = {}, bool control = false) {
     REQUIRE(connection.send({true, control, std::move(to), buffer_of(text)}));
@@ -411,9 +413,10 @@ TEST_CASE_FIXTURE(Trio, "a slow reader pauses the program's messages but not con
   a.send("offer", {}, true);
   a.send("write");
   CHECK(b.events() == "offer");
-  CHECK(a.connection.send({false, false, {}, large}));
-  CHECK(a.connection.send({false, false, {}, large}));
-  CHECK_FALSE(a.connection.send({false, false, {}, large}));
+  for (std::size_t sent = 0; a.connection.send({false, false, {}, large}); sent += large.size()) {
+    REQUIRE(sent < protocol::kEvsWindow);
+    carry(a.connection, a.client);
+  }
 }
 
 // ---- Limits and bad input ----
