@@ -26,7 +26,7 @@ namespace {
 using liblock::MemberDriver;
 
 // A fixed buffer can also report that memory has run out.
-thread_local char group_advice[512];
+thread_local char group_advice[1024];
 
 int group_failure(int code, const char* advice) {
   std::snprintf(group_advice, sizeof group_advice, "%s", advice);
@@ -128,6 +128,9 @@ int enter_as_member(const char* name, const lock_group_options& given, lock_grou
   options.config.has_state = given.save != nullptr;
   options.config.has_rank = given.rank != nullptr;
   options.config.rejoins = given.rejoin != 0;
+  options.config.is_stored = given.stored != 0;
+  if (given.give_up_after_ms != 0)
+    options.config.give_up_after = std::chrono::milliseconds(given.give_up_after_ms);
   auto driver = MemberDriver::start(std::move(options));
   if (!driver) return group_failure(driver.error());
   if (const auto self = (*driver)->self(MemberDriver::kForever); !self)
@@ -155,6 +158,7 @@ int lock_group_enter(const char* name, const lock_group_options* options, lock_g
 
 int lock_group_leave(lock_group* group, int timeout_ms) {
   return with_driver(group, [&](MemberDriver& driver) {
+    group->dispatcher.abandon_own_save();
     const auto left = driver.leave(liblock::timeout_of(timeout_ms));
     return left ? 0 : group_failure(left.error());
   });

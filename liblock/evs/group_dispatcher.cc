@@ -53,6 +53,13 @@ MemberResult<int> GroupDispatcher::dispatch(unsigned max, MemberDriver::Wait wai
   return count;
 }
 
+void GroupDispatcher::abandon_own_save() {
+  const std::lock_guard lock(mutex_);
+  if (dispatching_ != std::this_thread::get_id() || saving_ == nullptr) return;
+  if (saving_->use == lock_group_writer::Use::in_callback)
+    driver_->finish_save(saving_->task, false);
+}
+
 bool GroupDispatcher::begin(MemberDriver::Wait& wait) {
   std::unique_lock lock(mutex_);
   if (dispatching_ == std::this_thread::get_id()) return false;
@@ -97,6 +104,7 @@ void GroupDispatcher::on(const group::ViewPtr& view, const MemberEvent&) {
   result.joined_len = joined.size();
   result.left = left.data();
   result.left_len = left.size();
+  result.may_have_lost = view->may_have_lost;
   notify(options_.view, &result);
 }
 
@@ -115,7 +123,9 @@ void GroupDispatcher::on(const group::Message& message, const MemberEvent& event
 
 void GroupDispatcher::on(const group::Save& save, const MemberEvent&) {
   lock_group_writer writer{driver_, save.task};
+  saving_ = &writer;
   const int result = guarded([&] { return options_.save(handle_, &writer, options_.arg); });
+  saving_ = nullptr;
   const bool ok = result == 0 && !writer.has_failed;
   const bool continues = ok && writer.use == lock_group_writer::Use::replaced;
   if (!continues && !driver_->forked()) driver_->finish_save(save.task, ok);

@@ -40,6 +40,9 @@ class GroupDispatcher {
 
   MemberResult<int> dispatch(unsigned max, MemberDriver::Wait wait);
 
+  // Fails the save from whose callback this is called, because leaving would wait for it in vain.
+  void abandon_own_save();
+
  private:
   // Waits until no other thread is dispatching, and deducts that time from `wait`.
   bool begin(MemberDriver::Wait& wait);
@@ -68,6 +71,7 @@ class GroupDispatcher {
   std::mutex mutex_;
   std::condition_variable became_idle_;
   std::thread::id dispatching_;
+  const lock_group_writer* saving_ = nullptr;  // Only the dispatching thread uses this.
 };
 
 }  // namespace liblock

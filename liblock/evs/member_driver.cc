@@ -3,19 +3,24 @@
 #include <liblock/lock.h>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <charconv>
 #include <climits>
 #include <condition_variable>
+#include <cstdlib>
 #include <cstring>
 #include <mutex>
+#include <string_view>
 #include <thread>
 #include <tuple>
 #include <utility>
 
+#include "base/os/note_file.h"
 #include "liblock/api/clocks.h"
 #include "liblock/api/defaults.h"
 #include "liblock/api/owner.h"
@@ -24,6 +29,71 @@
 #include "liblock/evs/member_socket.h"
 
 namespace liblock {
+namespace {
+
+// The notes whose locks show a restarted daemon that this copy still exists (docs/group-grants.md).
+class CopyNotes {
+ public:
+  // A note for which there is no room stays unreceived, and then proves nothing.
+  void take(Descriptor file, std::uint64_t copy) {
+    const auto note = base::read_note(file.get());
+    struct stat given {};
+    if (!note || base::value(note->name.session) != copy || fstat(file.get(), &given) != 0) return;
+    Descriptor* place = nullptr;
+    for (Descriptor& held : files_) {
+      struct stat status {};
+      if (!held || fstat(held.get(), &status) != 0 || status.st_nlink == 0) {
+        place = &held;
+      } else if (status.st_dev == given.st_dev && status.st_ino == given.st_ino) {
+        base::write_note_state(held.get(), base::NoteState::received);
+        return;
+      }
+    }
+    if (place == nullptr) return;
+    *place = std::move(file);
+    base::write_note_state(place->get(), base::NoteState::received);
+  }
+
+  void stop() {
+    for (Descriptor& held : files_) {
+      const Descriptor file = std::move(held);
+      if (file) base::write_note_state(file.get(), base::NoteState::stopped);
+    }
+  }
+
+  void close_in_child() {
+    for (Descriptor& held : files_) held.close();
+  }
+
+ private:
+  // There is a place for each socket path. The size is fixed, because a forked child reads this.
+  std::vector<Descriptor> files_ = std::vector<Descriptor>(8);
+};
+
+std::optional<std::uint64_t> draw_copy_number() {
+  std::uint64_t number = 0;
+  while (number == 0) {
+    const auto random = draw_instance();
+    if (!random) return std::nullopt;
+    static_assert(sizeof *random >= sizeof number);
+    std::memcpy(&number, &*random, sizeof number);
+  }
+  return number;
+}
+
+// Returns false if the variable is invalid.
+bool read_give_up_variable(group::MemberConfig& config) {
+  const char* variable = std::getenv("LIBLOCK_GIVE_UP_AFTER_MS");
+  const std::string_view text = variable == nullptr ? "" : variable;
+  if (text.empty()) return true;
+  int milliseconds = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), milliseconds);
+  if (error != std::errc() || end != text.data() + text.size() || milliseconds < 0) return false;
+  if (milliseconds > 0) config.give_up_after = std::chrono::milliseconds(milliseconds);
+  return true;
+}
+
+}  // namespace
 
 // Only the background thread connects, reads and disconnects. The program's threads write to the
 // socket themselves, so an ordinary send or poll wakes no other thread.
@@ -64,7 +134,11 @@ class MemberDriver::Impl {
   bool is_ready() const { return member.has_event() || reports_room() || has_ended(); }
   MemberError end_error() const {
     if (stopped) return *stopped;
-    return member.end() == group::Error::disconnected ? failure : member_error(*member.end());
+    if (member.end() == group::Error::disconnected) return failure;
+    MemberError error = member_error(*member.end());
+    if (member.end() == group::Error::no_grant && !member.refusal().empty())
+      error.advice += "; " + member.refusal();
+    return error;
   }
 
   template <typename Done>
@@ -120,6 +194,7 @@ class MemberDriver::Impl {
   std::condition_variable progressed;    // All other calls wait for this.
   group::ConnectionConfig config;
   MemberSocket socket;
+  CopyNotes notes;
   group::Member member;
   std::optional<group::Connection> connection;
   std::optional<base::Duration> reconnect_at;  // The daemon's backlog was full.
@@ -156,6 +231,7 @@ void MemberDriver::Impl::run() {
     stopped = resource_error();
   }
   connection.reset();
+  notes.stop();
   socket.disconnect();
   publish(lock);
 }
@@ -165,8 +241,10 @@ void MemberDriver::Impl::turn() {
   socket.flush();
   pump(time);
   if (connection && connection->end()) {
+    // Without the final Close, the daemon would take the end of file for the end of this copy.
+    socket.write(connection->poll_transmit());
     connection.reset();
-    socket.disconnect();
+    socket.abandon();
   }
   if (!self && time >= enter_by) {
     end_with({LOCK_ERROR_DAEMON_GONE,
@@ -186,6 +264,7 @@ void MemberDriver::Impl::connect(base::Duration time) {
   if (const auto connected = socket.connect()) {
     config.instance = *instance;
     config.role = member.role();
+    ++config.copy->connection;
     connection.emplace(read_clocks(), config);
   } else if (connected.error() == EAGAIN) {
     reconnect_at = time + std::chrono::milliseconds(20);
@@ -200,11 +279,12 @@ void MemberDriver::Impl::await_input(Lock& lock) {
   awaited = wanted;
   publish(lock);
   // A closed socket would be reported even without any requested events.
-  std::array<pollfd, 2> fds{
+  std::array<pollfd, 2 + MemberSocket::kAbandonedMax> fds{
       {{wake_fd.get(), POLLIN, 0}, {wanted.events == 0 ? -1 : socket.fd(), wanted.events, 0}}};
+  nfds_t used = 2;
+  for (const int fd : socket.abandoned_fds()) fds[used++] = {fd, POLLOUT, 0};
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(wanted.until - now());
-  ::poll(fds.data(), fds.size(),
-         static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, INT_MAX)));
+  ::poll(fds.data(), used, static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, INT_MAX)));
   eventfd_t count = 0;
   if (fds[0].revents != 0) eventfd_read(wake_fd.get(), &count);
   MemberSocket::Input input;
@@ -212,6 +292,7 @@ void MemberDriver::Impl::await_input(Lock& lock) {
   lock.lock();
   awaited.reset();
   if (input.trays) connection->attach(std::move(input.trays));
+  if (input.note) notes.take(std::move(input.note), config.copy->number);
   if (!input.bytes.empty()) connection->handle_bytes(input.bytes);
   if (input.has_ended) connection->handle_disconnected();
 }
@@ -231,11 +312,13 @@ void MemberDriver::Impl::publish(Lock& lock) {
 
 void MemberDriver::Impl::pump(base::Duration time) {
   if (!connection || has_ended()) return;
-  // The stream starts with a view, which a joiner's program receives only after the state.
-  if (auto first = self ? std::nullopt : connection->poll_event()) {
-    self = std::get<group::ViewPtr>(*first)->self;
-    has_postponed = true;
-    member.handle(time, std::move(*first));
+  // A joiner's program receives the first view only after the state.
+  while (auto event = self || has_ended() ? std::nullopt : connection->poll_event()) {
+    if (const auto* view = std::get_if<group::ViewPtr>(&*event)) {
+      self = (*view)->self;
+      has_postponed = true;
+    }
+    member.handle(time, std::move(*event));
   }
   connection->pump(time, member);
   socket.write(connection->poll_transmit());
@@ -292,7 +375,8 @@ MemberDriver::Impl::Interest MemberDriver::Impl::interest() const {
 MemberEvent MemberDriver::Impl::annotate(group::Event event) {
   MemberEvent result;
   if (const auto* message = std::get_if<group::Message>(&event)) {
-    result.confirmed = message->safe && !message->transitional && !message->direct && is_quorate;
+    result.confirmed = message->safe && !message->transitional && !message->direct && is_quorate &&
+                       (config.copy->number != 0 || message->may_confirm);
   } else if (const auto* view = std::get_if<group::ViewPtr>(&event)) {
     self = (*view)->self;
     is_quorate = (*view)->quorate;
@@ -321,6 +405,17 @@ MemberResult<std::shared_ptr<MemberDriver>> MemberDriver::start(MemberOptions op
     return invalid("a member's time-outs must be positive");
   if (options.config.has_rank && !options.config.has_state)
     return invalid("a member with a rank function also needs save and load functions");
+  if (options.config.is_stored && !options.config.has_rank)
+    return invalid("a member with a stored state needs save, load and rank functions");
+  if (const auto patience = options.config.give_up_after) {
+    if (*patience <= base::Duration::zero())
+      return invalid("the time after which a member gives up absent copies must be positive");
+    if (!options.config.has_state)
+      return invalid("a member that gives up absent copies needs save and load functions");
+  } else if (options.config.has_state && !read_give_up_variable(options.config)) {
+    return invalid(
+        "LIBLOCK_GIVE_UP_AFTER_MS must be a number of milliseconds from 0 to 2147483647");
+  }
   auto paths = socket_paths(options.socket_path);
   if (!paths || paths->empty())
     return invalid("specify 1 to 8 socket paths of at most 107 bytes each");
@@ -329,6 +424,9 @@ MemberResult<std::shared_ptr<MemberDriver>> MemberDriver::start(MemberOptions op
   config.name = options.name != nullptr ? options.name : program_invocation_short_name;
   config.pid = static_cast<std::uint32_t>(getpid());
   config.answer_timeout = options.answer_timeout;
+  const auto copy = options.config.has_state ? draw_copy_number() : std::uint64_t{0};
+  if (!copy) return base::error(resource_error());
+  config.copy = base::CopyId{*copy, 0, options.config.rejoins};
   try {
     std::shared_ptr<MemberDriver> driver(new MemberDriver(
         std::make_unique<Impl>(std::move(options), std::move(config), std::move(*paths))));
@@ -361,18 +459,25 @@ MemberResult<group::MemberId> MemberDriver::self(Wait wait) {
 MemberResult<MemberEvent> MemberDriver::poll_event(Wait wait) {
   Impl& impl = *impl_;
   Impl::Lock lock(impl.mutex);
-  if (!Impl::await(impl.became_ready, lock, wait, [&] { return impl.is_ready(); }))
-    return base::error(MemberError{LOCK_ERROR_TRY_AGAIN, "no event yet"});
-  if (impl.reports_room()) {
-    impl.wants_room = false;
-    impl.update_descriptor();
-    return MemberEvent{};
+  const base::Duration began = wait && wait != kNoWait ? Impl::now() : base::Duration::zero();
+  Wait left = wait;
+  while (Impl::await(impl.became_ready, lock, left, [&] { return impl.is_ready(); })) {
+    if (impl.reports_room()) {
+      impl.wants_room = false;
+      impl.update_descriptor();
+      return MemberEvent{};
+    }
+    if (impl.stopped || !impl.member.has_event()) return base::error(impl.end_error());
+    const base::Duration time = Impl::now();
+    if (auto polled = impl.member.poll_event(time)) {
+      MemberEvent event = impl.annotate(std::move(*polled));
+      impl.after_call(time);
+      return event;
+    }
+    impl.after_call(time);
+    if (wait) left = std::max(*wait - (time - began), base::Duration::zero());
   }
-  if (impl.stopped || !impl.member.has_event()) return base::error(impl.end_error());
-  const base::Duration time = Impl::now();
-  MemberEvent event = impl.annotate(*impl.member.poll_event(time));
-  impl.after_call(time);
-  return event;
+  return base::error(MemberError{LOCK_ERROR_TRY_AGAIN, "no event yet"});
 }
 
 MemberResult<int> MemberDriver::poll_fd() {
@@ -436,18 +541,27 @@ MemberResult<void> MemberDriver::leave(Wait wait) {
   }
   Impl::Lock lock(impl.mutex);
   if (!Impl::await(impl.progressed, lock, wait, [&] { return impl.has_ended(); })) {
-    return base::error(MemberError{LOCK_ERROR_TIMEOUT,
-                                   "the member has not left yet, so its last messages may not have "
-                                   "been ordered; wait longer, or treat their outcome as unknown"});
+    return base::error(MemberError{
+        LOCK_ERROR_TIMEOUT, impl.member.is_donating()
+                                ? "the member has not left yet, because it is still passing its "
+                                  "state to another; wait longer"
+                                : "the member has not left yet, so its last messages may not have "
+                                  "been ordered; wait longer, or treat their outcome as unknown"});
   }
   if (impl.member.end() != group::Error::left) return base::error(impl.end_error());
   return {};
+}
+
+bool MemberDriver::is_donating() {
+  const Impl::Lock lock(impl_->mutex);
+  return !impl_->has_ended() && impl_->member.is_donating();
 }
 
 void MemberDriver::close() {
   Impl& impl = *impl_;
   if (forked()) {
     impl.socket.close_in_child();
+    impl.notes.close_in_child();
     impl.wake_fd.close();
     impl.ready_fd.close();
     return;

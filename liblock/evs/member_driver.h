@@ -93,6 +93,9 @@ class MemberDriver {
   // then, and can be called again.
   MemberResult<void> leave(Wait wait);
 
+  // Returns true while a save that the program has begun keeps the member from leaving.
+  bool is_donating();
+
   // Ends the member at once, wakes all waiting calls and joins the thread. Later calls fail.
   void close();
 

@@ -2,6 +2,7 @@
 // receive buffer grows with the traffic, because a process may have hundreds of members.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <deque>
 #include <memory>
@@ -18,14 +19,22 @@ namespace liblock {
 // One thread may call read() while another calls write().
 class MemberSocket {
  public:
+  static constexpr std::size_t kAbandonedMax = 8;
+
   explicit MemberSocket(std::vector<std::string> paths) : paths_(std::move(paths)) {}
 
-  // Tries each path once, starting after the one that was used last. The error is an errno.
+  // Tries each path once, starting after the one that was used last. The error is an errno. It is
+  // EAGAIN while kAbandonedMax connections still have unwritten bytes.
   base::Result<void, int> connect();
 
   // This also ends the connection if a forked child still has the descriptor.
   void disconnect();
-  void close_in_child() { socket_.close(); }
+  void close_in_child();
+
+  // Ends the connection once flush() has sent its unwritten bytes, and allows another meanwhile.
+  // disconnect() ends such connections at once.
+  void abandon();
+  std::vector<int> abandoned_fds() const;
 
   int fd() const { return socket_.get(); }
   const std::string& last_path() const { return paths_[(attempts_ - 1) % paths_.size()]; }
@@ -33,6 +42,7 @@ class MemberSocket {
   struct Input {
     base::Bytes bytes;  // They are valid until the next read().
     std::shared_ptr<protocol::Trays> trays;
+    Descriptor note;  // This is any other descriptor.
     bool has_ended = false;
   };
   Input read();
@@ -44,6 +54,13 @@ class MemberSocket {
   void flush();
 
  private:
+  struct Abandoned {
+    Descriptor socket;
+    base::Buffer unwritten;
+  };
+
+  Abandoned* free_place();
+  void flush_current();
   void drop_unwritten();
 
   const std::vector<std::string> paths_;
@@ -54,6 +71,7 @@ class MemberSocket {
   std::deque<base::Buffer> unwritten_;
   std::size_t front_offset_ = 0;
   std::size_t unwritten_bytes_ = 0;
+  std::array<Abandoned, kAbandonedMax> abandoned_;  // A forked child can always read an array.
 };
 
 }  // namespace liblock

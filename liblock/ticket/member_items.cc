@@ -32,6 +32,7 @@ class ItemWriter {
     item_.fields.member = public_id_of(view->self);
     if (view->quorate) item_.fields.flags |= LOCK_ITEM_QUORATE;
     if (view->transitional) item_.fields.flags |= LOCK_ITEM_TRANSITIONAL;
+    if (view->may_have_lost) item_.fields.flags |= LOCK_ITEM_MAY_HAVE_LOST;
     return LOCK_ITEM_MEMBER_VIEW;
   }
 

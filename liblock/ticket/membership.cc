@@ -19,6 +19,9 @@ void Membership::start(const char* group_name, const lock_ticket_member_options&
   options.config.has_state = given.shares_state != 0;
   options.config.has_rank = given.ranks_state != 0;
   options.config.rejoins = given.rejoin != 0;
+  options.config.is_stored = given.stored != 0;
+  if (given.give_up_after_ms != 0)
+    options.config.give_up_after = std::chrono::milliseconds(given.give_up_after_ms);
   options.on_change = [ticket = id()] {
     const Lock lock = lock_registry();
     if (const auto member = registry().find<Membership>(ticket)) member->on_change();
@@ -26,7 +29,7 @@ void Membership::start(const char* group_name, const lock_ticket_member_options&
   leave_timeout_ = options.answer_timeout;
   auto started = MemberDriver::start(std::move(options));
   if (!started) return finish(started.error().code, started.error().advice);
-  driver_ = std::move(*started);
+  driver_ = donor_ = std::move(*started);
   registry().close_after_fork(driver_.get(), [driver = driver_] { driver->close(); });
 }
 
@@ -34,14 +37,20 @@ void Membership::start(const char* group_name, const lock_ticket_member_options&
 void Membership::end() {
   if (!driver_) return;
   run_in_background([ticket = id(), driver = driver_, timeout = leave_timeout_](Lock& lock) {
-    const auto left = unlocked(lock, [&] {
-      auto result = driver->leave(timeout);
-      driver->close();
-      return result;
-    });
+    // A transfer has time-outs of its own, but cannot continue once the ticket has been freed.
+    MemberResult<void> left;
+    bool was_donating = false;
+    do {
+      was_donating = registry().find<Membership>(ticket) && driver->is_donating();
+      left = unlocked(lock, [&] { return driver->leave(timeout); });
+    } while (was_donating && !left && left.error().code == LOCK_ERROR_TIMEOUT);
+    lock.unlock();
+    driver->close();
+    lock.lock();
     registry().forget_handle(driver.get());
     const auto member = registry().find<Membership>(ticket);
     if (!member) return;
+    member->donor_.reset();
     if (!left) return member->finish(left.error().code, left.error().advice);
     member->last_settled_ = member->last_sent_;
     member->finish(LOCK_ERROR_CANCELLED);
@@ -126,15 +135,15 @@ int Membership::read_state(group::TaskId task, std::span<std::byte> buffer) {
 }
 
 int Membership::write_state(group::TaskId task, base::Bytes bytes) {
-  if (!driver_) return LOCK_ERROR_CANCELLED;
-  const auto count = driver_->write_state(task, bytes, MemberDriver::kNoWait);
+  if (!donor_) return LOCK_ERROR_CANCELLED;
+  const auto count = donor_->write_state(task, bytes, MemberDriver::kNoWait);
   return count ? static_cast<int>(*count) : count.error().code;
 }
 
 int Membership::finish_task(unsigned kind, group::TaskId task, bool succeeded, std::uint64_t rank) {
-  if (!driver_) return LOCK_ERROR_CANCELLED;
+  if (!(kind == LOCK_ITEM_SAVE ? donor_ : driver_)) return LOCK_ERROR_CANCELLED;
   if (kind == LOCK_ITEM_SAVE) {
-    driver_->finish_save(task, succeeded);
+    donor_->finish_save(task, succeeded);
   } else if (kind == LOCK_ITEM_LOAD) {
     driver_->finish_load(task, succeeded);
   } else if (kind == LOCK_ITEM_RANK) {

@@ -39,6 +39,7 @@ class Membership : public Stream {
   int code_of(const MemberError& error);
 
   std::shared_ptr<MemberDriver> driver_;  // It is null after end(), or if it could not start.
+  std::shared_ptr<MemberDriver> donor_;   // This is the same driver, but stays until it has left.
   base::Duration leave_timeout_{};
   bool may_have_event_ = false;
   std::string call_advice_;

@@ -272,6 +272,77 @@ def test_greenlets_transfer_a_state(other, patch):
         """) == "7000000\n"
 
 
+def test_closing_a_donor_waits_for_its_snapshot(other):
+    def is_closing():
+        try:
+            donor.send(b"")
+        except ringlock.LockError:
+            return True
+
+    def save(_):
+        def write_snapshot(file):
+            h.wait_until(is_closing, "close() has been called")
+            file.write(BLOCK)
+        began.set()
+        return write_snapshot
+
+    began = threading.Event()
+    with ThreadPoolExecutor(2) as pool, other.member("g", save=save, load=unused) as donor:
+        donor.receive(h.DEADLINE)
+        donates, loaded = pool.submit(list, donor), []
+        with join(lambda file: loaded.append(file.read())) as joiner:
+            loads = pool.submit(joiner.receive, h.DEADLINE)
+            assert began.wait(h.DEADLINE)
+            donor.close()
+            assert isinstance(loads.result(), MemberView) and loaded == [BLOCK]
+        donates.result()
+
+
+def test_a_save_that_closes_its_own_member_is_abandoned(other):
+    with other.member("g", save=lambda _: donor.close(), load=unused, transfer_timeout=None) as donor:
+        donor.receive(h.DEADLINE)
+        with join(lambda file: file.read(), transfer_timeout=None):
+            list(donor)
+
+
+def test_only_the_first_view_of_a_member_with_a_state_reports_a_possible_loss(other):
+    with other.member("g", save=unused, load=unused) as member:
+        assert member.receive(h.DEADLINE).may_have_lost
+        with ringlock.member("g") as observer:
+            assert not observer.receive(h.DEADLINE).may_have_lost and not member.receive(h.DEADLINE).may_have_lost
+
+
+def test_a_stored_state_competes_by_its_rank(other):
+    loaded = []
+    with ThreadPoolExecutor(1) as pool, other.member(
+            "g", save=unused, load=lambda file: loaded.append(file.read()), rank=lambda _: 1, stored=True) as older:
+        older.receive(h.DEADLINE)
+        with ringlock.member("g", save=lambda file: file.write(b"newer"), load=unused, rank=lambda _: 2, stored=True) as newer:
+            donates = pool.submit(list, newer)
+            receive_until(older, ringlock.Superseded)
+            receive_until(older, MemberView)
+        donates.result()
+    assert loaded == [b"newer"]
+
+
+@pytest.mark.parametrize("options, error", [
+    (dict(save=unused, load=unused, stored=True), TypeError), (dict(give_up_after=1), TypeError),
+    (dict(save=unused, load=unused, give_up_after="1"), TypeError), (dict(save=unused, load=unused, give_up_after=0), ValueError),
+    (dict(save=unused, load=unused, give_up_after=-1), ValueError)])
+def test_invalid_options_for_the_state_are_refused(other, options, error):
+    with pytest.raises(error):
+        other.member("g", **options)
+
+
+@pytest.mark.parametrize("value", ["5s", "-1", "2147483648"])
+def test_an_invalid_time_in_the_environment_is_refused_unless_the_program_sets_one(other, monkeypatch, value):
+    monkeypatch.setenv("LIBLOCK_GIVE_UP_AFTER_MS", value)
+    with pytest.raises(ringlock.LockError, match="LIBLOCK_GIVE_UP_AFTER_MS"):
+        other.member("g", save=unused, load=unused)
+    with other.member("g", save=unused, load=unused, give_up_after=5) as member:
+        member.receive(h.DEADLINE)
+
+
 @pytest.mark.timed
 def test_the_highest_rank_continues_and_the_loser_is_notified_first(start_cluster):
     cluster = start_cluster(2, relayed=True, settings={"cluster": {"profile": "fast"}})

@@ -14,7 +14,7 @@ static void receive(lock_group* group, const lock_group_message* message, void* 
 
 int main(void) {
   int received = 0;
-  char advice[512];
+  char advice[1024];
   lock_group* group = NULL;
   lock_group_options options = {0};
   options.size = sizeof options;
@@ -30,7 +30,8 @@ int main(void) {
 }
 
  * A handle is one member of one group. It has a background thread, which talks to the daemon while
- * the program is busy, and two file descriptors. lock_group_fd() adds a third.
+ * the program is busy, and two file descriptors. A member with a state has a third, by which a
+ * restarted daemon sees that it still runs. lock_group_fd() adds another.
  *
  * Threads: any thread may call any function at any time, except that lock_group_close() must be the
  * last call. One thread dispatches at a time, and callbacks run in that thread. A reader or writer
@@ -101,7 +102,7 @@ enum lock_group_cause {
   LOCK_GROUP_LEFT = 2,
   LOCK_GROUP_ENDED = 3, /* A member ended without leaving. */
   LOCK_GROUP_RING = 4,  /* The ring or its quorum has changed. The members may be the same. */
-  LOCK_GROUP_RETRY = 5  /* A state transfer starts again. */
+  LOCK_GROUP_RETRY = 5  /* A state transfer starts again, or the view reports a possible loss. */
 };
 
 /* The members from this point in the stream. All lists are sorted by id. */
@@ -119,9 +120,14 @@ typedef struct lock_group_view {
   size_t joined_len;
   const lock_group_peer* left; /* The previous members that are not on the receiver's side. */
   size_t left_len;
+
+  /* The state may lack writes that were confirmed before this member entered, or since the last
+   * such view. It is set in a member's first view, and never for a member without a state. */
+  int may_have_lost;
 } lock_group_view;
 
-/* A delivered message. */
+/* A delivered message. It can be confirmed only if it is safe, is neither direct nor transitional,
+ * and the view is quorate. In a group with a state, only members with a state see it confirmed. */
 typedef struct lock_group_message {
   lock_group_member_id sender;
   uint64_t number; /* The number from lock_group_send() in a member's own message, or else 0. */
@@ -129,8 +135,8 @@ typedef struct lock_group_message {
   size_t data_len;
   int safe;
   int direct;       /* The message was sent only to this member. */
-  int transitional; /* Other members of the view may never receive the message. */
-  int confirmed;    /* It is safe, is neither direct nor transitional, and the view is quorate. */
+  int transitional; /* Other members may never receive the message, or the group may discard it. */
+  int confirmed;    /* The group's state keeps this write, unless a view sets `may_have_lost`. */
 } lock_group_message;
 
 /* The library's knowledge of the state that a program is asked to rank. */
@@ -214,6 +220,15 @@ typedef struct lock_group_options {
   lock_group_unknown_outcome_fn* unknown_outcome;
   lock_group_problem_fn* disconnected; /* The member has lost its daemon and will rejoin. */
   lock_group_writable_fn* writable;
+
+  /* If nonzero, the program enters with a state of its own, for example from a disk. That state
+   * competes by its rank if no member has a state from the running group. This requires `rank`. */
+  int stored;
+
+  /* After this time without confirmation, a member with a state gives up the absent copies that
+   * the group waits for, which can lose confirmed writes. 0 selects the environment variable
+   * LIBLOCK_GIVE_UP_AFTER_MS. If that is unset or 0, the member never gives up a copy. */
+  int give_up_after_ms;
 } lock_group_options;
 
 /* Enters the group `name` as a new member. The call blocks for up to answer_timeout_ms, and sets
@@ -228,15 +243,17 @@ typedef struct lock_group_options {
  *  - VERSION: the daemon, the agent or the cluster format is too old.
  *  - IN_USE: a libcpg program on this node is in the group with the same process id.
  *  - PROTOCOL: the daemon sent an invalid reply.
- *  - INVALID: the name is empty or longer than 32 bytes, or an option is out of range.
+ *  - INVALID: the name is empty or longer than 32 bytes, an option lacks a function that it
+ *    requires, or an option or LIBLOCK_GIVE_UP_AFTER_MS is out of range.
  *  - SYSTEM: the process is out of memory, threads or file descriptors.
  */
 LOCK_API int lock_group_enter(const char* name, const lock_group_options* options,
                               lock_group** group);
 
-/* Leaves the group after all messages that were sent, and discards further events. The call blocks
- * for up to timeout_ms, or indefinitely if that is negative. It returns 0 only if all outstanding
- * messages have been ordered. The handle must still be closed.
+/* Leaves the group after all messages that were sent, and discards further events. A save that has
+ * begun is completed first, unless the call comes from `save` itself. The call blocks for up to
+ * timeout_ms, or indefinitely if that is negative. It returns 0 only if all outstanding messages
+ * have been ordered. The handle must still be closed.
  *
  * The errors are those of lock_group_dispatch(), and:
  *  - TIMEOUT: the member is still leaving. The program can call the function again.
@@ -264,7 +281,8 @@ LOCK_API int lock_group_fd(lock_group* group);
  *  - DAEMON_GONE: the daemon is not responding or has closed the connection.
  *  - NO_DAEMON: the daemon is shutting down, or the agent has left its node.
  *  - TOO_SLOW: the program did not dispatch or load fast enough.
- *  - TRANSFER: the member could not obtain or rank the state.
+ *  - TRANSFER: the member could not obtain or rank the state. If only absent members have the
+ *    state, the advice names them.
  *  - PERMISSION: the user no longer has permission.
  *  - VERSION: the daemon or the cluster format is now too old.
  *  - LIMIT: a limit was reached.
@@ -275,8 +293,8 @@ LOCK_API int lock_group_dispatch(lock_group* group, unsigned max, int timeout_ms
 
 /* Sends a message to the member `to`, or to all members including the sender if `to` is NULL. The
  * call copies the message and never blocks. Messages wait in the library while the member has no
- * daemon or no current state. Unless `number` is NULL, it receives the number of the message; the
- * first has 1.
+ * daemon or no current state, and while its group waits for absent copies. Unless `number` is NULL,
+ * it receives the number of the message; the first has 1.
  *
  * The errors are those of lock_group_dispatch(), and:
  *  - TRY_AGAIN: the send buffer is full. Dispatch, and try again when `writable` is called.

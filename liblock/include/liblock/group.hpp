@@ -103,6 +103,7 @@ struct group_view {
   std::vector<group_peer> members;
   std::vector<group_peer> joined;
   std::vector<group_peer> left;
+  bool may_have_lost = false;
 };
 
 // A delivered message, as in lock_group_message. `data` is valid only during the callback.
@@ -143,6 +144,8 @@ struct group_options {
   std::function<void(std::span<const std::uint64_t> numbers)> unknown_outcome = {};
   std::function<void(const group_error&)> disconnected = {};
   std::function<void()> writable = {};
+  bool stored = false;
+  std::chrono::milliseconds give_up_after{0};
 };
 
 // A movable member. Callbacks may call its functions, but must not destroy or move it. The
@@ -165,6 +168,8 @@ class group_member {
     given.answer_timeout_ms = to_ms(wanted.answer_timeout);
     given.transfer_timeout_ms = to_ms(wanted.transfer_timeout);
     given.rejoin = wanted.rejoin;
+    given.stored = wanted.stored;
+    given.give_up_after_ms = to_ms(wanted.give_up_after);
     given.arg = state_.get();
     if (wanted.save) given.save = &on_save;
     if (wanted.load) given.load = &on_load;
@@ -219,7 +224,8 @@ class group_member {
     return count;
   }
 
-  // Leaves the group. It throws unless all outstanding messages are ordered within `time`.
+  // Leaves the group. It throws unless all outstanding messages are ordered, and a save that has
+  // begun ends, within `time`.
   void leave(std::chrono::milliseconds time = std::chrono::seconds(30)) {
     detail::check_group(lock_group_leave(get(), to_ms(time)));
   }
@@ -333,8 +339,8 @@ class group_member {
       member.options.view({from->id, from->self, static_cast<view_cause>(from->cause),
                            from->quorate != 0, from->transitional != 0, from->sides, from->epoch,
                            peers(from->members, from->members_len),
-                           peers(from->joined, from->joined_len),
-                           peers(from->left, from->left_len)});
+                           peers(from->joined, from->joined_len), peers(from->left, from->left_len),
+                           from->may_have_lost != 0});
     });
   }
   static void on_message(lock_group*, const lock_group_message* from, void* arg) {

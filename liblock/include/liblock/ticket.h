@@ -130,10 +130,11 @@ enum lock_ticket_item_kind {
 /* The properties of a message or a member's view, which liblock/group.h explains. */
 enum lock_ticket_item_flag {
   LOCK_ITEM_TRANSITIONAL = 1,
-  LOCK_ITEM_QUORATE = 2, /* A member's messages have the following flags instead. */
+  LOCK_ITEM_QUORATE = 2, /* A member's messages have the next three flags instead. */
   LOCK_ITEM_SAFE = 4,
   LOCK_ITEM_DIRECT = 8,
-  LOCK_ITEM_CONFIRMED = 16
+  LOCK_ITEM_CONFIRMED = 16,
+  LOCK_ITEM_MAY_HAVE_LOST = 32
 };
 
 /* One result of an operation. Fields that do not apply are 0. */
@@ -249,10 +250,14 @@ typedef struct lock_ticket_member_options {
   int rejoin;
   int shares_state; /* The program handles SAVE and LOAD items. */
   int ranks_state;  /* The program handles RANK items. */
+  int unused;       /* This is ignored, because older programs have padding here. */
+  int stored;
+  unsigned give_up_after_ms;
 } lock_ticket_member_options;
 
 /* Enters a group as lock_group_enter() does. The items are the member's events. The status is 0
- * while there may be an item, and CANCELLED once the member has left. */
+ * while there may be an item, and CANCELLED once the member has left. After lock_ticket_end(), the
+ * member stays until a SAVE task that the program has read has finished or timed out. */
 LOCK_API int lock_ticket_enter_member(lock_ticket ticket, lock_ticket client, const char* group,
                                       const lock_ticket_member_options* options);
 

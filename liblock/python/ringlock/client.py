@@ -131,13 +131,17 @@ class Client(Connectable):
         return Group(self, name, member)
 
     def member(self, group: str, name: str | None = None, *, save: StateFunction | None = None, load: StateFunction | None = None,
-               rank: RankFunction | None = None, rejoin: bool = False, transfer_timeout: Timeout = 30) -> GroupMember:
+               rank: RankFunction | None = None, rejoin: bool = False, transfer_timeout: Timeout = 30, stored: bool = False,
+               give_up_after: Timeout = None) -> GroupMember:
         """Enters a group as a new member with an id of its own. `name` defaults to the name of the program.
 
         `save(file)` writes the shared state to a binary file, and `load(file)` replaces it. After a merge, the state with the
         highest `rank(side)` continues. All three run inside receive(). `save` can instead return a function, which writes a
-        snapshot to the file in the background. With `rejoin`, the member survives a restart of its daemon."""
-        return GroupMember(self, group, name, save, load, rank, rejoin, transfer_timeout)
+        snapshot to the file in the background. With `rejoin`, the member survives a restart of its daemon.
+
+        With `stored`, the program enters with a state of its own, which competes by its rank unless the running group has
+        one. After `give_up_after` seconds of waiting for absent copies, the member gives them up, which can lose writes."""
+        return GroupMember(self, group, name, save, load, rank, rejoin, transfer_timeout, stored, give_up_after)
 
     def close(self, *, stopped: bool = False) -> None:
         """Releases all locks, and makes waiting calls raise LockError. A closed client stays closed. `stopped` states that all

@@ -51,6 +51,10 @@ class MemberTicket(GroupTicket):
         super().__init__(group)
         self.item = library.Item(ctypes.sizeof(library.Item))
         self._buffer = ctypes.create_string_buffer(256)
+        self.saves: set[tuple[int, int, object]] = set()  # The number, thread and asyncio task of each running save.
+
+    def fail_save(self, number: int) -> None:
+        liblock.lock_ticket_finish_task(self.number, library.SAVE, number, False, 0)
 
     def read(self) -> library.Item | None:
         item = self.item

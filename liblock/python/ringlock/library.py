@@ -26,7 +26,7 @@ HOLDER, WAITER, NO_LEADER, PARTICIPANT, SELF, MESSAGE, VIEW = range(7)
 MEMBER_VIEW, SAVE, LOAD, RANK, SUPERSEDED, SAVE_FAILED, UNDELIVERABLE, UNKNOWN_OUTCOME, DISCONNECTED = range(7, 16)
 
 # The flags of items.
-IS_TRANSITIONAL, IS_QUORATE, IS_SAFE, IS_DIRECT, IS_CONFIRMED = 1, 2, 4, 8, 16
+IS_TRANSITIONAL, IS_QUORATE, IS_SAFE, IS_DIRECT, IS_CONFIRMED, MAY_HAVE_LOST = 1, 2, 4, 8, 16, 32
 
 
 class Options(ctypes.Structure):
@@ -52,7 +52,8 @@ class Barrier(ctypes.Structure):
 
 class MemberOptions(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("socket_path", c_char_p), ("name", c_char_p), ("answer_timeout_ms", c_uint),
-                ("transfer_timeout_ms", c_uint), ("rejoin", c_int), ("shares_state", c_int), ("ranks_state", c_int)]
+                ("transfer_timeout_ms", c_uint), ("rejoin", c_int), ("shares_state", c_int), ("ranks_state", c_int),
+                ("unused", c_int), ("stored", c_int), ("give_up_after_ms", c_uint)]
 
 
 class MemberId(ctypes.Structure):

@@ -70,6 +70,7 @@ class MemberView:
     transitional: bool
     epoch: int
     cause: Cause
+    may_have_lost: bool = False  # The state may lack confirmed writes. The first view of a member with a state says so.
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,8 +78,8 @@ class MemberMessage:
     data: bytes
     sender: MemberId
     safe: bool
-    transitional: bool  # Other members of the view may never receive the message.
-    confirmed: bool  # It is safe, is neither direct nor transitional, and the view has a quorum.
+    transitional: bool  # Other members may never receive the message, or the group may discard it.
+    confirmed: bool  # The group's state keeps this write, unless a view sets `may_have_lost`.
     direct: bool
     number: int | None  # The member's own messages have the result of send().
 
@@ -156,7 +157,7 @@ def _view_of(item: library.Item) -> MemberView:
         members=peers(0, 1), joined=peers(1), left=peers(-1), sides=tuple(tuple(sides[side]) for side in sorted(sides)),
         me=member_id_of(item.member), quorate=bool(item.flags & library.IS_QUORATE),
         transitional=bool(item.flags & library.IS_TRANSITIONAL), epoch=header.epoch,
-        cause=typing.get_args(Cause)[header.cause - 1])
+        cause=typing.get_args(Cause)[header.cause - 1], may_have_lost=bool(item.flags & library.MAY_HAVE_LOST))
 
 
 def event_of(item: library.Item, save_error: Exception | None) -> MemberEvent:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import ctypes
 import math
+import threading
 import time
 
 from . import library
@@ -47,7 +48,8 @@ class GroupMember:
     id: MemberId | None = None
 
     def __init__(self, client: Connectable, group: str, name: str | None, save: StateFunction | None, load: StateFunction | None,
-                 rank: RankFunction | None, rejoin: bool, transfer_timeout: Timeout) -> None:
+                 rank: RankFunction | None, rejoin: bool, transfer_timeout: Timeout, stored: bool = False,
+                 give_up_after: Timeout = None) -> None:
         self.group, self._client, self._ticket = group, client, MemberTicket(group)
         self._functions = _functions_by_kind(save, load, rank)
         self._save_errors: list[Exception] = []
@@ -55,11 +57,19 @@ class GroupMember:
         self._running: tuple[StateTask, Job] | None = None
         if not seconds_of(transfer_timeout):
             raise ValueError("transfer_timeout must be greater than 0")
+        if stored and rank is None:
+            raise TypeError("a member with a stored state needs save, load and rank")
+        if give_up_after is not None and save is None:
+            raise TypeError("give_up_after needs a member with save and load")
+        patience = seconds_of(give_up_after)
+        if not patience or give_up_after is True:
+            raise ValueError("give_up_after must be a time greater than 0, or None")
         session, label = client._session, None if name is None else encode_text(name, "the name of a member")
         session.check_open()
         options = library.MemberOptions(
             ctypes.sizeof(library.MemberOptions), session.socket_path(), label, _milliseconds(client.answer_timeout),
-            _milliseconds(transfer_timeout), bool(rejoin), save is not None, rank is not None)
+            _milliseconds(transfer_timeout), bool(rejoin), save is not None, rank is not None, stored=bool(stored),
+            give_up_after_ms=0 if patience == math.inf else _milliseconds(patience))
         status = liblock.lock_ticket_enter_member(self._ticket.number, session.client, encode_text(group, "the name of a group"),
                                                   options)
         session.check_open()
@@ -96,12 +106,18 @@ class GroupMember:
 
     def _checked(self, item: library.Item | int, end: type[Exception] | None) -> library.Item:
         if self._ticket.closed:
+            self._decline_save()
             raise end or self._ticket.error(library.CANCELLED)
         if item == library.TIMEOUT:
             raise reworded(library.TIMEOUT, "no event arrived in time")
         if isinstance(item, int):
             raise self._ticket.error(item)
         return item
+
+    def _decline_save(self) -> None:
+        """Keeps close() from waiting for a save that was read, but will never begin."""
+        if self._ticket.item.kind == library.SAVE:
+            self._ticket.fail_save(self._ticket.item.number)
 
     def _take_task(self, item: library.Item) -> StateTask:
         task: StateTask
@@ -198,7 +214,12 @@ class GroupMember:
         self.id = member_id_of(own)
         return self
 
-    def _leave(self, raised: BaseException | None = None) -> Steps[None]:
+    def _leave(self, raised: BaseException | None = None, waiter: asyncio.Task[object] | None = None) -> Steps[None]:
+        """Without a `waiter`, the call blocks its whole thread. A save that it blocks could never finish."""
+        self._decline_save()
+        for number, thread, runner in self._ticket.saves.copy():
+            if thread == threading.get_ident() and (waiter is None or runner in (None, waiter)):
+                self._ticket.fail_save(number)
         if (running := self._running) and not self._is_receiving:
             task, job = running
             self._running = None
@@ -206,11 +227,13 @@ class GroupMember:
         return self._ticket.leave(math.inf, raised)  # The library limits this wait.
 
     def close(self) -> None:
-        """Leaves the group after the messages that were sent, and ends all loops over it. Raises if some may be unsent."""
+        """Leaves the group after the messages that were sent, and ends all loops over it. Raises if some may be unsent.
+
+        A save that has begun in another thread is completed first. close_async() also waits for one in another task."""
         run(self._leave())
 
     async def close_async(self) -> None:
-        await run_async(self._leave())
+        await run_async(self._leave(None, asyncio.current_task()))
 
     def __enter__(self) -> GroupMember:
         try:
@@ -230,4 +253,4 @@ class GroupMember:
             raise
 
     async def __aexit__(self, _kind: object, raised: BaseException | None, _traceback: object) -> None:
-        await run_async(self._leave(raised))
+        await run_async(self._leave(raised, asyncio.current_task()))

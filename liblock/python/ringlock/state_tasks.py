@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import contextlib
 import contextvars
 import inspect
 import io
@@ -47,6 +48,9 @@ class StateTask:
         """Returns True if the member continues, so that receive() must not raise the error."""
         return False
 
+    def _running_in(self, runner: object) -> typing.ContextManager[None]:
+        return contextlib.nullcontext()
+
     def _finish(self, succeeded: bool, rank: int = 0) -> None:
         liblock.lock_ticket_finish_task(self._ticket.number, self._kind, self._number, succeeded, rank)
 
@@ -73,13 +77,15 @@ class StateTask:
 
     def run(self, function: StateFunction) -> None:
         try:
-            self._returned(function(self._argument(False)))
+            with self._running_in(None):
+                self._returned(function(self._argument(False)))
         except BaseException as error:
             self._failed(error)
 
     async def _run_async(self, function: typing.Callable[[object], typing.Awaitable[object]]) -> None:
         try:
-            self._returned(await function(self._argument(True)))
+            with self._running_in(asyncio.current_task()):
+                self._returned(await function(self._argument(True)))
         except BaseException as error:
             self._failed(error)
 
@@ -119,6 +125,15 @@ class SaveTask(StateTask):
         super().__init__(ticket, item)
         self._transfer, self._errors = Transfer(ticket, item.number), errors
         self._file = io.BufferedWriter(RawStateFile(self._transfer), CHUNK_BYTES)
+
+    @contextlib.contextmanager
+    def _running_in(self, runner: object) -> typing.Iterator[None]:
+        entry = self._number, threading.get_ident(), runner
+        try:
+            self._ticket.saves.add(entry)
+            yield
+        finally:
+            self._ticket.saves.discard(entry)
 
     def _argument(self, is_async: bool) -> object:
         return AsyncStateFile(self._transfer) if is_async else self._file
