@@ -29,6 +29,7 @@ ringlock_library(lockctl_parts
     lockctl/doctor/remedy.cc
     lockctl/evs_verbs.cc
     lockctl/failures_verb.cc
+    lockctl/groups_verb.cc
     lockctl/hold/ancestry.cc
     lockctl/hold/hold_verbs.cc
     lockctl/hold/keeper_place.cc
@@ -69,6 +70,7 @@ ringlock_program(lockctl
     lockctl/admin/cluster_nodes.cc
     lockctl/admin/cold_start.cc
     lockctl/admin/format.cc
+    lockctl/admin/group_copies.cc
     lockctl/admin/may_stop.cc
     lockctl/admin/invite.cc
     lockctl/admin/join.cc

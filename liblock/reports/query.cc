@@ -40,7 +40,19 @@ void remove_gate(Showing& showing) {
     --behind->position;
 }
 
+protocol::GroupKey key_of_group(const std::string& name) {
+  protocol::GroupKey key;
+  std::ranges::copy(base::bytes_of(name).first(std::min(name.size(), key.bytes.size())),
+                    key.bytes.begin());
+  return key;
+}
+
 }  // namespace
+
+std::string group_name(const protocol::GroupKey& group) {
+  const std::string name = base::text_of(group.bytes);
+  return name.substr(0, name.find_last_not_of('\0') + 1);
+}
 
 base::Result<Query, Failure> Query::connect(const std::string& socket, int patience_ms) {
   lock_options options{};
@@ -540,6 +552,41 @@ base::Result<std::vector<protocol::EvsProcesses::Process>, Failure> Query::proce
   }
 }
 
+base::Result<std::vector<protocol::ListedCopy>, Failure> Query::copies(
+    const std::string& group) const {
+  std::vector<protocol::ListedCopy> all;
+  const protocol::GroupKey wanted = key_of_group(group);
+  for (protocol::CopiesQuery question{0, wanted, {}};;) {
+    auto page = ask<protocol::Copies>(question);
+    if (!page && page.error().error == LOCK_ERROR_VERSION) {
+      return base::error(Failure{
+          kConfig, "lockd is too old to list the copies of a group's state; update all nodes first",
+          LOCK_ERROR_VERSION});
+    }
+    if (!page) return base::error(page.error());
+    if (!page->quorate) {
+      return base::error(Failure{kUnavailable,
+                                 "the copies of a group's state are unknown, because this node has "
+                                 "no quorum or no lock table; see \"lockctl status\"",
+                                 LOCK_ERROR_NOT_QUORATE});
+    }
+    if (page->copies.empty()) return all;
+    const protocol::ListedCopy& last = page->copies.back();
+    if (std::tie(last.group, last.member) <= std::tie(question.after_group, question.after_member))
+      return base::error(failure(LOCK_ERROR_PROTOCOL));
+    question = {0, last.group, last.member};
+    for (protocol::ListedCopy& one : page->copies) {
+      if (!group.empty() && one.group != wanted) return all;
+      all.push_back(std::move(one));
+    }
+  }
+}
+
+base::Result<protocol::ChangeAnswer, Failure> Query::give_up(const std::string& group,
+                                                             std::uint64_t copy) const {
+  return ask<protocol::ChangeAnswer>(protocol::GiveUpCopies{0, key_of_group(group), copy});
+}
+
 base::Result<std::vector<std::string>, Failure> Query::groups() {
   std::vector<std::string> names;
   protocol::EvsGroupsQuery question;
@@ -549,10 +596,7 @@ base::Result<std::vector<std::string>, Failure> Query::groups() {
     if (told->groups.empty()) return names;
     if (told->groups.front() <= question.after) return base::error(failure(LOCK_ERROR_PROTOCOL));
     question.after = told->groups.back();
-    for (const protocol::GroupKey& group : told->groups) {
-      const std::string name = base::text_of(group.bytes);
-      names.push_back(name.substr(0, name.find_last_not_of('\0') + 1));
-    }
+    for (const protocol::GroupKey& group : told->groups) names.push_back(group_name(group));
   }
 }
 

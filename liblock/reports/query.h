@@ -28,6 +28,8 @@ namespace liblock::reports {
 
 constexpr std::size_t kWaitsMax = 1000;
 
+std::string group_name(const protocol::GroupKey& group);
+
 struct LockPage {
   std::size_t found = 0;  // All that were chosen.
   std::vector<Showing> locks;
@@ -127,6 +129,14 @@ class Query {
 
   // Who is in which process group, on all nodes.
   base::Result<std::vector<protocol::EvsProcesses::Process>, Failure> processes();
+
+  // Lists the copies of one group's state, or of all if the name is empty. It fails with
+  // LOCK_ERROR_NOT_QUORATE without a quorum, and with LOCK_ERROR_VERSION on an older daemon.
+  base::Result<std::vector<protocol::ListedCopy>, Failure> copies(const std::string& group) const;
+
+  // This asks once, and does not wait for the outcome. The copy 0 stands for all absent ones.
+  base::Result<protocol::ChangeAnswer, Failure> give_up(const std::string& group,
+                                                        std::uint64_t copy) const;
 
   // Names of the EVS groups that programs on this machine have joined.
   base::Result<std::vector<std::string>, Failure> groups();

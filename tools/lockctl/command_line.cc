@@ -13,6 +13,7 @@
 #include "tools/lockctl/common/words.h"
 #include "tools/lockctl/evs_verbs.h"
 #include "tools/lockctl/failures_verb.h"
+#include "tools/lockctl/groups_verb.h"
 #include "tools/lockctl/hold/hold_verbs.h"
 #include "tools/lockctl/lockspace_verb.h"
 #include "tools/lockctl/members_verb.h"
@@ -118,6 +119,7 @@ class Parser {
     add_queries();
     add_administration();
     add_watch();
+    groups_verb_.add_to(app_);
     evs_verbs_.add_to(app_);
     setup_verb_.add_to(app_);
     admin_verbs_.add_to(app_);
@@ -302,6 +304,8 @@ class Parser {
       options_.verb = std::move(*revoke);
     } else if (auto failures = failures_verb_.options()) {
       options_.verb = std::move(*failures);
+    } else if (auto groups = groups_verb_.options()) {
+      options_.verb = std::move(*groups);
     } else if (auto evs = evs_verbs_.options()) {
       options_.verb = std::move(*evs);
     } else if (auto agent = setup_verb_.agent_options()) {
@@ -398,6 +402,7 @@ class Parser {
   ElectionVerbs election_verbs_;
   HoldVerbs hold_verbs_;
   BarrierVerb barrier_verb_;
+  GroupsVerb groups_verb_;
   EvsVerbs evs_verbs_;
   MembersVerb members_verb_;
   RevokeVerb revoke_verb_;

@@ -139,6 +139,22 @@ void add_groups(const std::string& socket, Names& names) {
   for (const std::string& group : *groups) names.add(group, {});
 }
 
+void add_copies(const std::string& socket, const Cursor& cursor, Names& names) {
+  for (const Candidate& verb : cursor.words) names.add(verb.word, verb.help);
+  const auto query = Query::connect(socket, kPatienceMs);
+  if (!query) return;
+  const auto copies = query->copies(cursor.kind == Kind::copies ? cursor.group : "");
+  if (!copies) return;
+  for (const protocol::ListedCopy& one : *copies) {
+    if (cursor.kind == Kind::states) {
+      names.add(group_name(one.group), {});
+    } else if (one.state == protocol::CopyState::absent) {
+      names.add(hexadecimal(one.copy),
+                printable(one.name) + " on node " + base::to_string(one.member.node.node));
+    }
+  }
+}
+
 void add_names_of_retention(const std::string& socket, const Cursor& cursor, Names& names) {
   const auto query = Query::connect(socket, kPatienceMs);
   if (!query) return;
@@ -171,6 +187,10 @@ std::vector<Candidate> names_of(const Cursor& cursor) {
   const std::string socket = socket_in_use(cursor.socket);
   if (cursor.kind == Kind::groups) {
     add_groups(socket, names);
+    return names.all();
+  }
+  if (cursor.kind == Kind::states || cursor.kind == Kind::copies) {
+    add_copies(socket, cursor, names);
     return names.all();
   }
   if (cursor.kind == Kind::failures || cursor.kind == Kind::failed_agents) {

@@ -63,7 +63,8 @@ Kind kind_of_value(CLI::App* verb, const CLI::Option& option) {
   if (name == "PREFIX" || (name == "NAME" && (option.get_positional() || of == "watch"))) {
     return barriers ? Kind::barriers : Kind::locks;
   }
-  if (name == "GROUP") return Kind::groups;
+  if (name == "GROUP") return of == "groups" || of == "give-up" ? Kind::states : Kind::groups;
+  if (name == "COPY") return Kind::copies;
   if (name == "ID" && of == "keys") return Kind::keys;
   if (name == "ID" && option.get_positional()) return of == "add" ? Kind::strangers : Kind::members;
   return Kind::words;
@@ -82,6 +83,7 @@ class CursorReader {
     cursor_.socket = value_of(next_.verb, "--socket");
     cursor_.lockspace = value_of(next_.verb, "--lockspace");
     cursor_.key_file = value_of(next_.verb, "FILE");
+    cursor_.group = value_of(next_.verb, "GROUP");
     const bool begins_text = next_.only_text || (!typed.empty() && typed[0] != '-');
     if (next_.option != nullptr) {
       read_value(*next_.option);

@@ -30,6 +30,8 @@ struct Cursor {
     failed_agents,
     members,
     groups,     // Process groups.
+    states,     // Groups that `lockctl groups` lists.
+    copies,     // The absent copies of `group`.
     strangers,  // Nodes that are not members.
     keys        // The key ids in `key_file`.
   };
@@ -44,6 +46,7 @@ struct Cursor {
   std::string socket;  // This and the following fields come from the command line.
   std::string lockspace;
   std::string key_file;
+  std::string group;
 };
 
 // The last argument ends at the cursor, and may be empty.

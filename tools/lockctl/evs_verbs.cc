@@ -1,6 +1,5 @@
 #include "tools/lockctl/evs_verbs.h"
 
-#include "liblock/reports/name.h"
 #include "tools/lockctl/common/words.h"
 
 namespace tools::lockctl {
@@ -12,13 +11,6 @@ constexpr const char* kEvsFooter = R"(Example, in two terminals:
 
 Exit codes: 69 no daemon, or this program reads too slowly; 64 usage, 77 permission,
 78 configuration, 70 internal.)";
-
-std::string checked_group(const std::string& text) {
-  if (text.empty() || text.size() > 32 || !check_name(text)) {
-    return "a group name must be 1 to 32 bytes of printable text";
-  }
-  return {};
-}
 
 CLI::Option* add_groups(CLI::App& verb) {
   return add_words(verb, "GROUP", "The names of the groups")->required()->check(checked_group);

@@ -16,6 +16,7 @@
 #include "tools/lockctl/admin/bans.h"
 #include "tools/lockctl/admin/cold_start.h"
 #include "tools/lockctl/admin/format.h"
+#include "tools/lockctl/admin/group_copies.h"
 #include "tools/lockctl/admin/invite.h"
 #include "tools/lockctl/admin/join.h"
 #include "tools/lockctl/admin/key_rotation.h"
@@ -356,6 +357,10 @@ class Main {
   }
   int operator()(const MayStopOptions& verb) const {
     return ask([&](Query& query) { return check_may_stop(query, verb); });
+  }
+  int operator()(const GroupsOptions& verb) const { return tell(list_copies(verb, socket_)); }
+  int operator()(const GiveUpOptions& verb) const {
+    return ask([&](Query& query) { return give_up_copies(query, verb); });
   }
   int operator()(const RotateKeyOptions&) const {
     return ask([this](Query& query) { return rotate_key(query, progress()); });

@@ -28,6 +28,9 @@ constexpr const char* kMayStopFooter = R"(Example, before the reboot of a node:
 A node may stop if the other nodes have the lock table and a majority of the votes, and no program on
 it is in a process group. The answer reserves nothing, so stop only one node at a time.
 
+Members that rejoin may stay, unless "lockctl groups" lists them as unprotected. The node must not
+stop while it has the only complete copy of a state, and another copy is incomplete or running.
+
 Exit codes: 0 the node may stop; 75 it may not, and the message says why; 69 no daemon; 64 usage.)";
 
 }  // namespace

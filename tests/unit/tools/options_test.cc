@@ -397,3 +397,17 @@ TEST_CASE("elect has the options of run that make sense, and refuses what others
   CHECK(std::get<LeaderOptions>(parse({"leader", "web", "--wait", "3s"})->verb).wait == 3s);
   CHECK_FALSE(parse({"leader", "web", "--watch", "--wait", "3s"}).has_value());
 }
+
+TEST_CASE("groups takes a group, and give-up also the number of a copy") {
+  CHECK_FALSE(std::get<GroupsOptions>(parse({"groups"})->verb).wait.has_value());
+  CHECK(std::get<GroupsOptions>(parse({"groups", "store", "--wait", "0"})->verb).wait == 0s);
+  CHECK(std::get<GroupsOptions>(parse({"groups", "--", "give-up"})->verb).group == "give-up");
+  CHECK(std::get<GiveUpOptions>(parse({"groups", "give-up", "store"})->verb).copy == 0);
+  const auto one = std::get<GiveUpOptions>(parse({"groups", "give-up", "store", "00fF"})->verb);
+  CHECK(one.group == "store");
+  CHECK(one.copy == 255);
+  CHECK_FALSE(parse({"groups", ""}).has_value());
+  CHECK_FALSE(parse({"groups", "give-up"}).has_value());
+  for (const char* wrong : {"", "0", "-1", "12g", "10000000000000000"})
+    CHECK_FALSE(parse({"groups", "give-up", "store", wrong}).has_value());
+}

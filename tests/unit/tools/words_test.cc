@@ -317,6 +317,9 @@ TEST_CASE("names are asked of the daemon that the line names") {
   CHECK(cursor({"members", "set-name", "1", ""}).kind == Kind::words);  // It is a new one.
   CHECK(cursor({"import", ""}).kind == Kind::files);
   CHECK(cursor({"evs", "send", "a", ""}).kind == Kind::groups);
+  CHECK(cursor({"groups", ""}).kind == Kind::states);
+  CHECK(cursor({"groups", "give-up", "store", ""}).kind == Kind::copies);
+  CHECK(cursor({"groups", "give-up", "store", ""}).group == "store");
   CHECK(cursor({"keys", "/key", "--use", ""}).key_file == "/key");
 }
 

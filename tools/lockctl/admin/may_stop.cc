@@ -1,6 +1,9 @@
 #include "tools/lockctl/admin/may_stop.h"
 
 #include <algorithm>
+#include <map>
+#include <set>
+#include <vector>
 
 #include "liblock/reports/name.h"
 #include "tools/lockctl/common/polling.h"
@@ -29,6 +32,52 @@ std::string missing_majority(const MemberList& list) {
                           : "First restore the vote of node " + lacking);
 }
 
+// Other copies that are still loading or returning need the last complete one.
+std::string only_complete_copy(const std::vector<protocol::ListedCopy>& copies, base::NodeId node) {
+  using enum protocol::CopyState;
+  struct Copies {
+    bool is_here = false;
+    bool is_elsewhere = false;
+    bool is_needed = false;
+  };
+  std::map<protocol::GroupKey, Copies> groups;
+  for (const protocol::ListedCopy& one : copies) {
+    Copies& group = groups[one.group];
+    if (one.state == complete)
+      (one.member.node.node == node ? group.is_here : group.is_elsewhere) = true;
+    if (one.state == incomplete || one.state == running) group.is_needed = true;
+  }
+  for (const auto& [key, group] : groups) {
+    if (group.is_here && !group.is_elsewhere && group.is_needed)
+      return "it has the only complete copy of the group " + printable(group_name(key)) +
+             ", and another copy is not complete yet; see \"lockctl groups\"";
+  }
+  return "";
+}
+
+base::Result<std::string, Failure> obstacle_in_groups(Query& query, base::NodeId node) {
+  auto processes = query.processes();
+  if (!processes) return base::error(processes.error());
+  std::erase_if(*processes, [&](const auto& one) { return one.place.node.node != node; });
+  if (processes->empty()) return std::string();
+  auto copies = query.copies("");
+  if (!copies) {
+    if (copies.error().error == LOCK_ERROR_NOT_QUORATE) return copies.error().message;
+    if (copies.error().error != LOCK_ERROR_VERSION) return base::error(copies.error());
+    copies = std::vector<protocol::ListedCopy>();
+  }
+  std::set<base::MemberId> rejoining;
+  for (const protocol::ListedCopy& one : *copies) {
+    if (one.rejoins && one.state != protocol::CopyState::unprotected) rejoining.insert(one.member);
+  }
+  for (const protocol::EvsProcesses::Process& one : *processes) {
+    if (!rejoining.contains({one.place.node, one.place.number}))
+      return printable(one.name) +
+             " is in a process group, so the node could be fenced. Stop that program first";
+  }
+  return only_complete_copy(*copies, node);
+}
+
 // Returns why this node must not stop now, or an empty string.
 base::Result<std::string, Failure> obstacle_to_stop(Query& query) {
   const auto full = query.full_status();
@@ -47,14 +96,7 @@ base::Result<std::string, Failure> obstacle_to_stop(Query& query) {
     return std::string("not every node has the lock table yet");
   if (list->cluster && !list->cluster->settled) return std::string("the members are being changed");
   if (std::string why = missing_majority(*list); !why.empty()) return why;
-  const auto processes = query.processes();
-  if (!processes) return base::error(processes.error());
-  for (const protocol::EvsProcesses::Process& one : *processes) {
-    if (one.place.node.node == full->status.node)
-      return printable(one.name) +
-             " is in a process group, so the node could be fenced. Stop that program first";
-  }
-  return std::string();
+  return obstacle_in_groups(query, full->status.node);
 }
 
 }  // namespace

@@ -70,7 +70,8 @@ const char* heading_of(const std::string& command) {
   const auto is_among = [&](std::initializer_list<std::string_view> names) {
     return std::ranges::count(names, std::string_view(command)) != 0;
   };
-  if (is_among({"run", "elect", "leader", "lock", "convert", "unlock", "held", "barrier", "evs"}))
+  if (is_among({"run", "elect", "leader", "lock", "convert", "unlock", "held", "barrier", "groups",
+                "evs"}))
     return "Commands for locks, barriers and groups";
   if (is_among({"ls", "show", "status", "ready", "ring-log", "why", "deadlocks", "doctor", "top",
                 "watch"}))

@@ -369,22 +369,32 @@ struct ColdStartOptions {
   bool holders_stopped = false;
 };
 
+struct GroupsOptions {
+  std::string group;  // An empty name selects all.
+  std::optional<base::Duration> wait;
+};
+
+struct GiveUpOptions {
+  std::string group;
+  std::uint64_t copy = 0;  // 0 selects all absent copies.
+  base::Duration wait = std::chrono::seconds(30);
+};
+
 struct MayStopOptions {
   base::Duration wait{0};
 };
 
-using Verb =
-    std::variant<RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions,
-                 BarrierOptions, LeaderOptions, ListOptions, ShowOptions, StatusOptions,
-                 ReadyOptions, RingLogOptions, WhyOptions, DeadlocksOptions, MembersOptions,
-                 ChangeMembersOptions, RulesOptions, ChangeRulesOptions, WatchOptions,
-                 EvsJoinOptions, EvsSendOptions, EvsMembersOptions, EvsGroupsOptions, KeygenOptions,
-                 KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions, TopOptions,
-                 DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
-                 JoinOptions, EnableAgentsOptions, RecoverOptions, ListAgentsOptions, BanOptions,
-                 SetNodesOptions, CorosyncConfigureOptions, CorosyncReloadOptions,
-                 LeaveLockspaceOptions, ChmodLockspaceOptions, RaiseTokensOptions, RevokeOptions,
-                 RetainOptions, FormatOptions, FailuresOptions, ColdStartOptions, MayStopOptions>;
+using Verb = std::variant<
+    RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions, BarrierOptions,
+    LeaderOptions, ListOptions, ShowOptions, StatusOptions, ReadyOptions, RingLogOptions,
+    WhyOptions, DeadlocksOptions, MembersOptions, ChangeMembersOptions, RulesOptions,
+    ChangeRulesOptions, WatchOptions, EvsJoinOptions, EvsSendOptions, EvsMembersOptions,
+    EvsGroupsOptions, KeygenOptions, KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions,
+    TopOptions, DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
+    JoinOptions, EnableAgentsOptions, RecoverOptions, ListAgentsOptions, BanOptions,
+    SetNodesOptions, CorosyncConfigureOptions, CorosyncReloadOptions, LeaveLockspaceOptions,
+    ChmodLockspaceOptions, RaiseTokensOptions, RevokeOptions, RetainOptions, FormatOptions,
+    FailuresOptions, ColdStartOptions, MayStopOptions, GroupsOptions, GiveUpOptions>;
 
 struct Options {
   std::string socket;

@@ -36,6 +36,13 @@ std::string checked_node(const std::string& text) {
              : "expected a node id from 1 to 4294967295, or a node name";
 }
 
+std::string checked_group(const std::string& text) {
+  if (text.empty() || text.size() > 32 || !check_name(text)) {
+    return "a group name must be 1 to 32 bytes of printable text";
+  }
+  return {};
+}
+
 std::string checked_duration(const std::string& text) {
   const auto duration = parse_duration(text);
   return duration ? std::string() : duration.error();

@@ -23,6 +23,7 @@ std::string checked_node(const std::string& text);
 std::uint32_t node_id_of(const std::string& text);
 
 std::string checked_duration(const std::string& text);
+std::string checked_group(const std::string& text);
 
 // `text` must have been checked. Returns nothing if it is empty, meaning the option was not given.
 std::optional<base::Duration> duration_of(const std::string& text);
