@@ -133,7 +133,8 @@ void Contest::decide(const Message& message) {
     winner.lineage.position = position_of(&best);
     winner.lineage.is_live = false;
     if (MUTANT("rank_winner_needs_no_offers")) winner.lineage.position = position_of(&best).whole();
-    if (!MUTANT("rank_declares_no_gap")) winner.lineage.gap = gap_at(view_->id);
+    if (!MUTANT("rank_declares_no_gap") && (view_->quorate || !MUTANT("rank_gap_needs_quorum")))
+      winner.lineage.gap = gap_at(view_->id);
   }
   list_members(chosen, winner);
   winner_ = std::move(winner);

@@ -96,6 +96,7 @@ void Synchroniser::bid(base::Duration now, const Contest& contest) {
           lineage,
           replica_.highest(),
           is_final(copy, view)};
+  if (copy == Copy::none && MUTANT("broken_load_forgets_position")) bid.highest = {};
   if (!turn_->rank_task) bid.rank = turn_->rank.value_or(0);
   if (copy == Copy::current) {
     bid.side = roster_.side_bits();

@@ -160,7 +160,7 @@ void Replica::resume(const ViewId& view, const Chosen& chosen) {
   }
   copy_ = Copy::current;
   history_ = chosen.history;
-  if (!MUTANT("replaced_position_forgotten")) highest_ = highest();
+  highest_ = highest();
   lineage_ = chosen.lineage.value_or(lineage_);
   has_grant_ = has_grant_ && lineage_.is_live;
 }
@@ -237,7 +237,6 @@ void Replica::invalidate() {
 void Replica::begin_load(TaskId task) {
   loading_ = task;
   if (fetch_ && fetch_->task == task && !MUTANT("state_partial_copy_offered")) copy_ = Copy::none;
-  MUTATE("broken_load_forgets_position", if (copy_ == Copy::none) lineage_.position = {});
 }
 
 base::Result<std::size_t, Error> Replica::read(base::Duration now, TaskId task,

@@ -24,7 +24,7 @@ ringlock_test(liblock_machine_test MUTABLE
     machine_test.cc promise_test.cc requests_test.cc
   LINKS liblock_core)
 
-ringlock_test(liblock_group_test MUTABLE SOURCES group_member_test.cc LINKS liblock_group)
+ringlock_test(liblock_group_test MUTABLE SOURCES group_grants_test.cc group_member_test.cc LINKS liblock_group lockd_state)
 
 # Of the library itself.
 ringlock_test(liblock_test

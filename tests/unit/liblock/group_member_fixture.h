@@ -28,10 +28,12 @@ struct Program {
 
   // Returns whether anything happened.
   bool step(base::Duration now) {
+    if (is_busy) return false;
     if (saving) return save(now);
     if (loading) return load(now);
+    if (!member.has_event()) return false;
     std::optional<Event> event = member.poll_event(now);
-    if (!event) return false;
+    if (!event) return true;
     if (const auto* message = std::get_if<Message>(&*event);
         message != nullptr && !message->direct) {
       state += base::text_of(message->payload);
@@ -96,12 +98,15 @@ struct Program {
   bool fails = false;
   std::size_t hangs_at = SIZE_MAX;
   bool is_stopped = false;
+  bool is_busy = false;  // The library goes on working.
   std::optional<std::uint64_t> rank;
 };
 
 class IdealGroup {
  public:
   using Programs = std::vector<Program*>;
+
+  virtual ~IdealGroup() = default;
 
   // The program enters beside `other`, or alone. Nothing else happens before run().
   Program& add(const Program* other, const MemberConfig& config = small_config()) {
@@ -114,6 +119,7 @@ class IdealGroup {
     program.peer = {{{base::NodeId{1}, {}}, ++last_number_}, 1, "", program.member.role()};
     Programs members = other == nullptr ? Programs() : with(*other);
     members.push_back(&program);
+    on_entry(program);
     const std::uint64_t alone = is_quorate_alone ? ++epoch_ << 32 : 0;
     install(members, ViewCause::entered, other == nullptr ? alone : other->view->epoch);
   }
@@ -129,6 +135,8 @@ class IdealGroup {
     install(members, ViewCause::ring, quorate ? ++epoch_ << 32 : 0);
   }
 
+  base::Duration now() const { return now_; }
+
   // All daemons have crashed before recording the last rings.
   void forget_epochs() { epoch_ = 0; }
 
@@ -140,7 +148,12 @@ class IdealGroup {
     }
   }
 
- private:
+ protected:
+  // A subclass with a table overrides these. serve() returns whether anything happened.
+  virtual bool uses_grants(const Programs&) const { return false; }
+  virtual void on_entry(Program&) {}
+  virtual bool serve(Program&) { return false; }
+
   Programs with(const Program& one) {
     Programs found;
     for (Program& other : programs_) {
@@ -149,10 +162,14 @@ class IdealGroup {
     return found;
   }
 
+ private:
   void install(Programs members, ViewCause cause, std::uint64_t epoch) {
     std::ranges::sort(members, {}, [](const Program* one) { return one->peer.id; });
     View shared{
         {{1, base::NodeId{1}, 0}, ++last_number_}, cause, epoch != 0, epoch, false, {}, {}, {}, {}};
+    if (cause == ViewCause::ring) ++ring_;
+    shared.id.configuration.sequence = ring_;
+    shared.uses_grants = uses_grants(members);
     std::map<ViewId, std::uint32_t> sides;
     for (Program* one : members) {
       const auto next = static_cast<std::uint32_t>(sides.size());
@@ -180,6 +197,7 @@ class IdealGroup {
       program.member.handle_timeout(now_);
     }
     if (program.view && program.member.end()) disconnect(program);
+    if (program.view && serve(program)) return true;
     if (program.member.next_outgoing() == nullptr) return program.step(now_);
     const Outgoing sent = *program.member.next_outgoing();
     program.member.pop_outgoing();
@@ -199,6 +217,7 @@ class IdealGroup {
   base::Duration now_{};
   std::uint64_t last_number_ = 0;
   std::uint64_t epoch_ = 0;
+  std::uint64_t ring_ = 1;
 };
 
 }  // namespace liblock::group::test
