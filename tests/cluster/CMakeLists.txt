@@ -81,7 +81,8 @@ ringlock_pytest(leases leases_test.py -k "not full_length")
 ringlock_pytest(revoke revoke_test.py)
 ringlock_program(library_shell SOURCES library_shell.cc LINKS liblock Threads::Threads)
 ringlock_program(many_locks SOURCES many_locks.cc LINKS liblock libdlm)
-foreach(name bank unattended fencer fencer_core group_demo group_faults group_members library_ranges library_recovery many_locks)
+foreach(name bank unattended fencer fencer_core group_demo group_faults group_members group_writes library_ranges
+    library_recovery many_locks)
   ringlock_pytest(${name} ${name}_test.py -m "not long")
 endforeach()
 ringlock_pytest(doctor doctor_test.py -m "not long")
@@ -98,7 +99,7 @@ add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/pro
 set_tests_properties(released_programs PROPERTIES FIXTURES_SETUP released SKIP_RETURN_CODE 77 PROCESSORS 2 TIMEOUT 7200)
 set_tests_properties(released released_update promise absences lockspaces leases revoke retention failures web
   doctor format_hold group_faults group_members library_ranges long_load many_locks names passive planned_stop procedures
-  unattended waits
+  group_writes unattended waits
   PROPERTIES FIXTURES_REQUIRED released)
 
 # These tests run alone. Their daemons have short time-outs, and a lock that is lost without a fault is an error.

@@ -190,16 +190,17 @@ def test_a_load_that_hangs_ends_only_the_joiner(members):
     assert "load" in str(error) and c.events == [error]
 
 
-def test_a_joiner_that_cannot_keep_up_ends(members):
+@pytest.mark.timed
+def test_a_load_that_hangs_delays_the_senders_only_until_its_time_out(members):
     a = members.enter(1, "a", padding=LARGE)
-    b = members.start(2, "b", before_load=members.hang, transfer_timeout=10 * h.DEADLINE)
+    b = members.start(2, "b", before_load=members.hang, transfer_timeout=TIMEOUT)
     a.await_view("ab")
     for _ in range(42):
         a.member.send(b"large".ljust(MIB, b"\0"), timeout=h.DEADLINE)
     assert common_log(a) == ["large"] * 42
     members.unblocked.set()
     error = b.first(ringlock.LockError)
-    assert "messages" in str(error) and b.events == [error]
+    assert "load" in str(error) and b.events == [error]
 
 
 @pytest.mark.timed
