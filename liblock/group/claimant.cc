@@ -32,10 +32,11 @@ void Claimant::on_verdict(base::Duration now, const GrantVerdict& verdict) {
   const bool is_eager = round_.is_prompt && verdict.outcome != Outcome::granted;
   round_.claim_at = now + (is_eager ? config_.keep_alive() : config_.short_timeout() / 2);
   if (round_.is_granted) return;
+  round_.misses_nobody = verdict.outcome == Outcome::listed;
   if (verdict.outcome == Outcome::granted) {
     outbox_.add_control(Granted{verdict.view, verdict.generation, verdict.is_gap}, {},
                         !MUTANT("granted_is_not_safe"));
-  } else if (verdict.outcome == Outcome::postponed) {
+  } else if (verdict.outcome == Outcome::postponed || round_.misses_nobody) {
     refused_since_.reset();
   } else if (verdict.outcome == Outcome::refused) {
     refusal_ = verdict.advice;

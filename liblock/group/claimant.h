@@ -37,6 +37,9 @@ class Claimant {
   bool is_record_unknown() const { return record_ == GrantVerdict::Outcome::unknown; }
   bool is_listed() const { return record_ == GrantVerdict::Outcome::listed; }
 
+  // Whether the daemon has answered a member without a state that all listed copies are present.
+  bool misses_nobody() const { return round_.misses_nobody; }
+
   bool holds_messages() const;
   bool is_busy() const { return round_.claim_at && !round_.is_granted; }
 
@@ -53,6 +56,7 @@ class Claimant {
     bool is_refused = false;
     bool is_prompt = false;
     bool awaits_verdict = false;
+    bool misses_nobody = false;
     base::Duration due_since{};
     std::optional<base::Duration> claim_at{};
   };

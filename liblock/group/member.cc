@@ -39,7 +39,8 @@ class Member::Impl {
   bool is_unsettled() const { return !synchroniser.is_settled() || claimant.holds_messages(); }
   bool holds_messages() const { return !is_leaving && is_unsettled(); }
   bool needs_stream() const {
-    return is_unsettled() || donor.is_saving() || replica.has_transfer() || replica.is_waiting();
+    return (config.has_state ? is_unsettled() : !synchroniser.is_settled()) || donor.is_saving() ||
+           replica.has_transfer() || replica.is_waiting();
   }
   bool wants_stream() const;
   std::size_t unread_bytes() const;
@@ -222,6 +223,7 @@ void Member::handle_disconnected(base::Duration now, bool may_retry) {
   if (!may_retry || !impl.config.rejoins || !impl.has_entered || impl.is_leaving) {
     impl.finish(Error::disconnected);
   } else if (impl.self) {
+    impl.replica.release();
     impl.events.push(Disconnected{});
     impl.end_stream();
   }

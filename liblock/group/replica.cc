@@ -166,21 +166,21 @@ void Replica::resume(const ViewId& view, const Chosen& chosen) {
 }
 
 // A grant ends here unless the chosen state has it.
-void Replica::set_aside(const Chosen& chosen) {
+void Replica::set_aside(const MemberId& donor, const Chosen& chosen) {
   abort_fetch();
   release(MUTANT("loser_confirms_waiting_writes"));
   end_grant((chosen.lineage && !chosen.lineage->is_live) || MUTANT("loser_is_whole"));
   if (copy_ == Copy::current) copy_ = Copy::outdated;
   if (copy_ == Copy::initial && !config_.is_stored) copy_ = Copy::none;
-}
-
-void Replica::fetch(base::Duration now, TaskId task, const ViewId& view, const MemberId& donor,
-                    Chosen chosen) {
-  set_aside(chosen);
   if (copy_ != Copy::none && !std::exchange(is_superseded_, true) &&
       !MUTANT("state_replaced_silently")) {
     events_.push(Superseded{donor});
   }
+}
+
+void Replica::fetch(base::Duration now, TaskId task, const ViewId& view, const MemberId& donor,
+                    Chosen chosen) {
+  set_aside(donor, chosen);
   // Nothing says whether a state from a view without grants descends from another.
   if (lineage_.legacy_epoch != 0) reported_gap_.reset();
   if (!chosen.lineage) chosen.lineage = Lineage{{}, false, gap_at(view), 0, {}};

@@ -42,7 +42,7 @@ class Replica {
   void resume(const ViewId& view, const Chosen& chosen);
 
   // Another copy continues. With fetch(), the next event must be `view`.
-  void set_aside(const Chosen& chosen);
+  void set_aside(const MemberId& donor, const Chosen& chosen);
   void fetch(base::Duration now, TaskId task, const ViewId& view, const MemberId& donor,
              Chosen chosen);
 

@@ -79,6 +79,11 @@ void Synchroniser::on_broadcast(const Control& control, Message message) {
     if (Choice* choice = choice_at(offered->view)) choice->on_offer(message.sender, *offered);
   } else if (const auto* bid = std::get_if<Bid>(&control)) {
     if (Contest* contest = open_contest_at(bid->view)) contest->on_bid(message, *bid);
+    // No position is lower than this one, so its sender is heard even if its bid comes too late.
+    if (bid->lineage.was_granted()) return;
+    const Accept implied{bid->view, bid->highest};
+    message.payload = encode_control(implied);
+    on_broadcast(implied, std::move(message));
   } else if (const auto* decide = std::get_if<Decide>(&control)) {
     if (Choice* choice = choice_at(decide->view)) choice->on_decide(message.sender);
     if (Contest* contest = open_contest_at(decide->view)) contest->on_decide(message);
@@ -222,7 +227,7 @@ void Synchroniser::reach(const ViewPtr& view, const Contest* contest) {
   is_undecided_ = false;
   // The rules without grants assume that all current copies on one side are equal.
   if (!view->uses_grants && std::exchange(abandoned_since_, std::nullopt)) {
-    if (roster_.is_divided()) replica_.set_aside({});
+    if (roster_.is_divided()) replica_.set_aside({}, {});
     needs_retry_ = true;
   }
   roster_.on_view(view, contest != nullptr ? contest->request() : std::nullopt);
@@ -296,7 +301,7 @@ void Synchroniser::follow(base::Duration now, const Contest& contest) {
                   !MUTANT("lower_position_is_loaded") &&
                   (claimant_.is_listed() || !MUTANT("positions_need_record"));
   if (needs_appeal_) {
-    replica_.set_aside(chosen);
+    replica_.set_aside(winner.donor, chosen);
     stateless_since_.reset();
     needs_retry_ = true;
     return;
@@ -323,7 +328,7 @@ void Synchroniser::follow(base::Duration now, const ViewId& view, const MemberId
     replica_.resume(view, chosen);
     donor_.start(now, task, view, joiners);
   } else if (must_load && is_program_behind()) {
-    replica_.set_aside(chosen);
+    replica_.set_aside(donor, chosen);
     outbox_.add_control(Abort{view}, {donor});
     needs_retry_ = true;
   } else if (must_load) {
@@ -360,7 +365,8 @@ void Synchroniser::tick(base::Duration now, bool is_reading) {
   if (download != nullptr && now - download->heard_at() >= config_.timeout) {
     retry_or_fail(Error::no_answer);
   }
-  if (stateless_since_ && (!view_->quorate || may_not_found_)) stateless_since_ = now;
+  const bool awaits_copies = may_not_found_ && !claimant_.misses_nobody();
+  if (stateless_since_ && (!view_->quorate || awaits_copies)) stateless_since_ = now;
   if (stateless_since_ && held_.empty() && now - *stateless_since_ >= config_.timeout) {
     failure_ = Error::no_state;
   }

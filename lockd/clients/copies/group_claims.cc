@@ -194,7 +194,7 @@ GroupClaims::Decision GroupClaims::decide(Instant now, const State& table, Conne
   const base::GrantClaim& claim = *member.claim;
   const evs::ProcessGroups& processes = instances_.processes();
   const evs::ProcessGroups::Members* present = processes.members_of(member.group);
-  const GrantVerdict postponed{{}, Outcome::postponed};
+  GrantVerdict postponed{{}, Outcome::postponed};
   if (!table.has(feature::group_grants) || !processes.uses_grants(member.group) ||
       present == nullptr || !present->contains(member.id))
     return postponed;
@@ -220,6 +220,7 @@ GroupClaims::Decision GroupClaims::decide(Instant now, const State& table, Conne
     if (judgement.outcome == ClaimJudgement::Outcome::repeated)
       return GrantVerdict{{}, Outcome::granted, record->generation, record->is_gap};
   }
+  if (asks && judgement.missing.empty()) return GrantVerdict{{}, Outcome::listed};
   UpdateCopies give_up{member.group, {}, {}, UpdateCopies::Cause::given_up};
   for (const CopyEntry* entry : judgement.missing) {
     if (claim.gives_up && !is_known_to_run(*entry, instances_) &&
