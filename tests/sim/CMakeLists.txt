@@ -53,7 +53,8 @@ ringlock_library(sim_http MUTABLE
 ringlock_compile_quickly(sim_http)
 
 # The checkers of a group's streams and states.
-add_library(sim_group_checker STATIC group_event_checker.cc group_state_checker.cc group_stream_checker.cc)
+add_library(sim_group_checker STATIC
+  group_event_checker.cc group_promise_checker.cc group_state_checker.cc group_stream_checker.cc)
 target_link_libraries(sim_group_checker PUBLIC base PRIVATE ringlock_warnings)
 ringlock_test(group_checker_test SOURCES group_checker_test.cc LINKS sim_group_checker liblock_group)
 
@@ -86,7 +87,7 @@ ringlock_library(sim_world MUTABLE
     format_holds.cc members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
     sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc http.cc
     client_ranges.cc client_recovery.cc storage.cc programs.cc restarts.cc saved_table_checker.cc ballast.cc
-    work_checker.cc work_counter.cc renewal_checker.cc renewals.cc recovery.cc
+    work_checker.cc work_counter.cc renewal_checker.cc renewals.cc recovery.cc read_copies.cc
   LINKS
     lockd_core liblock_core sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
     sim_lease_checker sim_majority_checker sim_plans sim_http sim_groups lockd_recovery)

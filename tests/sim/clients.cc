@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "tests/sim/read_copies.h"
 #include "tests/sim/world.h"
 
 namespace sim {
@@ -215,6 +216,7 @@ void World::wind_down() {
 // back; now and then root drops what dead processes have left behind.
 void World::tidy_up() {
   if (whole_for_ == 0) return;
+  if (groups_) groups_->tidy_up(read_record(*machines_.front()->daemon().replica().table()));
   bool waits = std::ranges::any_of(http_clients_, &HttpClient::waits);
   for (const auto& client : clients_) {
     waits = waits || (core_[client->server] && client->waits());

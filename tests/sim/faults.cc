@@ -124,6 +124,7 @@ void World::restart(std::size_t node) {
   if (!healed_ && !options_.plan && (now_ == Duration(0) || leases_random_.chance(1, 2)))
     configure_leases(node);
   machines_[node]->start(now_);
+  if (groups_) groups_->started(node, machines_[node]->copy_notes->boot);
   after_machine(node);
 }
 

@@ -29,6 +29,8 @@ const char* name_of_end(group::Error why) {
       return "no_answer";
     case group::Error::no_state:
       return "no_state";
+    case group::Error::no_grant:
+      return "no_grant";
     default:
       return "unexpected";
   }
@@ -40,6 +42,9 @@ void GroupEndChecker::observe(const group::StreamEvent& event, std::size_t held_
   held_bytes_ = held_bytes;
   has_donor_failed_ = is_donor_full_ = false;
   if (const auto* view = std::get_if<group::ViewPtr>(&event)) view_ = *view;
+  const auto* verdict = std::get_if<group::GrantVerdict>(&event);
+  if (verdict != nullptr && verdict->outcome == group::GrantVerdict::Outcome::refused)
+    is_copy_missing_ = promise_.has_missed_copy(*view_, claimed_at_.at(verdict->view));
   const auto* message = std::get_if<group::Message>(&event);
   if (message == nullptr || !message->control) return;
   const group::Control control = *group::decode_control(message->payload);
@@ -47,6 +52,10 @@ void GroupEndChecker::observe(const group::StreamEvent& event, std::size_t held_
     has_donor_failed_ = abort->why == group::Abort::Why::save_failed;
     is_donor_full_ = abort->why == group::Abort::Why::too_slow;
   }
+}
+
+void GroupEndChecker::claims(const group::GrantClaim& claim) {
+  claimed_at_.try_emplace(claim.view, run_.now());
 }
 
 void GroupEndChecker::stalls(Duration until) {
@@ -125,6 +134,8 @@ bool GroupEndChecker::applies(group::Error why) const {
                return !stream.views.empty() && stream.entries.back().view->id == view_->id &&
                       stream.is_open && states_.has_complete_state(stream.program);
              });
+    case group::Error::no_grant:
+      return is_copy_missing_ && !states_.has_complete_state(program_);
     default:
       return false;
   }

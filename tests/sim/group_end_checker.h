@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "liblock/evs/member_connection.h"
+#include "tests/sim/group_promise_checker.h"
 #include "tests/sim/group_state_checker.h"
 
 namespace sim {
@@ -23,10 +24,17 @@ class GroupEndChecker {
   };
 
   GroupEndChecker(GroupRun& run, const GroupStreamChecker& streams, const GroupStateChecker& states,
-                  ProgramIndex program, const group::MemberConfig& config)
-      : run_(run), streams_(streams), states_(states), program_(program), config_(config) {}
+                  const GroupPromiseChecker& promise, ProgramIndex program,
+                  const group::MemberConfig& config)
+      : run_(run),
+        streams_(streams),
+        states_(states),
+        promise_(promise),
+        program_(program),
+        config_(config) {}
 
   void observe(const group::StreamEvent& event, std::size_t held_bytes);
+  void claims(const group::GrantClaim& claim);
   void stalls(Duration until);
 
   // `end` is null if the program could not connect, or if a fault has closed its socket.
@@ -44,12 +52,15 @@ class GroupEndChecker {
   GroupRun& run_;
   const GroupStreamChecker& streams_;
   const GroupStateChecker& states_;
+  const GroupPromiseChecker& promise_;
   ProgramIndex program_;
   group::MemberConfig config_;
 
   group::ViewPtr view_;
   std::vector<std::pair<Duration, Duration>> stalls_;
   std::size_t held_bytes_ = 0;
+  std::map<ViewId, Duration> claimed_at_;
+  bool is_copy_missing_ = false;  // This refers to the last refusal.
   bool was_disconnected_ = false;
   bool has_donor_failed_ = false;  // This and the next refer to the last event of the stream.
   bool is_donor_full_ = false;

@@ -95,7 +95,10 @@ void GroupEventChecker::advance_to(std::size_t position, bool is_marked) {
   if (entry.transitional && !is_marked) report("missed a transitional mark in ");
   if (entry.transitional) return run_.count("transitional");
   if (!is_marked) return;
-  if (entry.kind == Kind::multicast && entry.view->quorate && states_.may_be_tentative(program_))
+  if (may_lack_grant(position)) return run_.count("marked_without_grant");
+  const GroupStream::Grant* grant = stream_->grant_of(entry.key_view);
+  if (entry.kind == Kind::multicast && entry.view->quorate &&
+      (grant == nullptr || grant->position > position) && states_.may_be_tentative(program_))
     return run_.count("marked_while_tentative");
   run_.count("marked_after_split");
   const auto splits = [](const GroupStream::Entry& later) {
@@ -103,6 +106,18 @@ void GroupEventChecker::advance_to(std::size_t position, bool is_marked) {
   };
   if (std::ranges::none_of(std::span(stream_->entries).subspan(next_), splits))
     report("received a transitional mark, although the group did not split after ");
+}
+
+bool GroupEventChecker::may_lack_grant(std::size_t position) const {
+  const GroupStream::Entry& entry = stream_->entries[position];
+  if (!entry.view->uses_grants || stream_->peer.role == base::MemberRole::stateless) return false;
+  const bool is_safe = entry.kind == Kind::multicast && streams_.message(entry.message).safe;
+  const GroupStream::Grant* grant = stream_->grant_of(entry.key_view);
+  if (is_safe && entry.view->quorate && (grant == nullptr || grant->position > position))
+    return true;
+  // A later key view may have abandoned the choice.
+  return grant == nullptr && (stream_->entries.back().key_view != entry.key_view ||
+                              stream_->doubted.contains(entry.key_view));
 }
 
 bool GroupEventChecker::has_caught_up_with(const GroupStream& stream) const {

@@ -27,6 +27,10 @@ class GroupEventChecker {
   std::optional<MessageIndex> unanswered() const;
   std::size_t unsent_bytes() const;
 
+  // The program's last view or multicast is this entry of its stream.
+  const GroupStream& stream() const { return *stream_; }
+  std::size_t position() const { return next_ - 1; }
+
   // Returns the daemon's version of the program's last view.
   const group::View& original_view() const { return *stream_->entries[next_ - 1].view; }
 
@@ -36,6 +40,7 @@ class GroupEventChecker {
   void on_view(const group::View& view);
   void on_message(const group::Message& message);
   void advance_to(std::size_t position, bool is_marked);
+  bool may_lack_grant(std::size_t position) const;
   std::size_t find_next(bool direct) const;
   std::optional<MessageIndex> answer(std::uint64_t number);
   bool was_delivered_directly(MessageIndex index) const;

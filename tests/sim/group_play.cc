@@ -1,14 +1,16 @@
 // This file also checks one property itself:
 //
-//   LIVE  After the faults, all programs reach one view of exactly the living members, have
-//   received
-//         the same messages in it, and wait for nothing.
+//   LIVE  After the faults, all programs reach one view of exactly the living members, receive the
+//         same messages in it, and wait for nothing. The table lists only living, complete copies,
+//         and a final write is confirmed at all of them.
 #include "tests/sim/group_play.h"
 
 #include <chrono>
 
+#include "liblock/protocol/codec.h"
 #include "tests/sim/group_old_program.h"
 #include "tests/sim/group_program.h"
+#include "tests/sim/group_trace.h"
 
 namespace sim {
 
@@ -20,19 +22,27 @@ class GroupPlay::Impl {
   Impl(const RunOptions& options, ProgramHost& host, Coverage& coverage, bool traces);
 
   std::optional<std::pair<ProgramIndex, const char*>> unrest() const;
+  void tidy_up(const CopyRecord& listed);
 
   GroupRun run;
   GroupStreamChecker streams{run};
   GroupStateChecker states{run, streams};
+  GroupPromiseChecker promise{run, streams};
   std::vector<std::unique_ptr<GroupProcess>> processes;  // Timers still refer to the dead ones.
   bool is_winding_down = false;
+  std::map<std::size_t, std::uint64_t> boots;  // These two are indexed by node.
+  std::map<std::size_t, std::size_t> programs_before_reboot;
 
  private:
   void repeat(Duration mean, void (Impl::*action)());
   GroupProcess* any_running();
   group::MemberConfig draw_config();
   Duration draw_pause();
+  std::size_t draw_place();
   void start_program();
+  void start_member(std::size_t place, group::MemberConfig config);
+  bool is_end_provable(const GroupProcess& process, const CopyRecord::Entry& entry);
+  void give_up(std::uint64_t copy);
   void send();
   void fail_program();
   void split();
@@ -40,7 +50,7 @@ class GroupPlay::Impl {
   void hit(GroupProcess& process, std::string_view moment, AimedFault fault);
 
   const GroupContext context_{
-      run, streams, states,
+      run, streams, states, promise,
       [this](GroupProcess& process, std::string_view moment) { reached(process, moment); }};
   base::Random random_{run.options.seed ^ 0x6d656d62657273u};
   Aim aim_{run.options};
@@ -48,12 +58,22 @@ class GroupPlay::Impl {
   const bool is_mixed_ = random_.chance(2, 3);  // Otherwise, all programs have a state and rejoin.
   const bool has_tight_limits_ = random_.chance(1, 3);
   const std::uint64_t aim_one_in_ = 1 + random_.below(6);
+  const bool gives_up_ = random_.chance(1, 4);
+  const bool has_stored_states_ = random_.chance(1, 2);
+  const std::uint64_t old_one_in_ = 2 + random_.below(12);
+
+  CopyRecord record_;
+  Duration final_write_at_{};
 };
 
 GroupPlay::Impl::Impl(const RunOptions& options, ProgramHost& host, Coverage& coverage, bool traces)
     : run{options, host, coverage, traces} {
   if (random_.chance(1, 3))
     run.ranking = random_.chance(1, 2) ? Ranking::constant : Ranking::arbitrary;
+  const std::uint64_t percentile = random_.below(100);
+  run.libraries = percentile < 70   ? Libraries::current
+                  : percentile < 85 ? Libraries::old
+                                    : Libraries::mixed;
   run.timeout =
       random_.between(milliseconds(400), milliseconds(random_.chance(1, 3) ? 3000 : 1000));
   run.state_bytes_max = random_.chance(1, 4) ? 300 : 4000;
@@ -61,7 +81,8 @@ GroupPlay::Impl::Impl(const RunOptions& options, ProgramHost& host, Coverage& co
   if (!options.faultless) run.troubled_until = options.faulty_time;
   host.trace("group", 0,
              "timeout_ms=" + std::to_string(run.timeout.count() / 1'000'000) +
-                 " ranking=" + std::to_string(base::value(run.ranking)));
+                 " ranking=" + std::to_string(base::value(run.ranking)) +
+                 " libraries=" + std::to_string(base::value(run.libraries)));
   repeat(random_.between(milliseconds(30), milliseconds(250)), &Impl::start_program);
   // The last criteria of the choice matter only in a quiet group.
   repeat(random_.between(milliseconds(10), milliseconds(random_.chance(1, 4) ? 1500 : 60)),
@@ -104,22 +125,33 @@ group::MemberConfig GroupPlay::Impl::draw_config() {
   return config;
 }
 
+std::size_t GroupPlay::Impl::draw_place() {
+  const RunOptions& options = run.options;
+  return options.agents > 0 && random_.chance(1, 3)
+             ? options.nodes + random_.below(options.agents)
+             : random_.below(options.nodes - (options.witness ? 1 : 0));
+}
+
 void GroupPlay::Impl::start_program() {
   if (std::cmp_greater_equal(std::ranges::count_if(processes, &GroupProcess::is_alive),
                              population_))
     return;
-  const RunOptions& options = run.options;
-  const std::size_t place = options.agents > 0 && random_.chance(1, 3)
-                                ? options.nodes + random_.below(options.agents)
-                                : random_.below(options.nodes - (options.witness ? 1 : 0));
-  const base::Random random = random_.fork();
-  if (is_mixed_ && random_.chance(1, 4)) {
-    processes.push_back(
-        std::make_unique<GroupOldProgram>(context_, processes.size(), place, random));
-  } else {
-    processes.push_back(
-        std::make_unique<GroupProgram>(context_, processes.size(), place, random, draw_config()));
+  const std::size_t place = draw_place();
+  if (!is_mixed_ || random_.chance(3, 4)) return start_member(place, draw_config());
+  processes.push_back(
+      std::make_unique<GroupOldProgram>(context_, processes.size(), place, random_.fork()));
+}
+
+void GroupPlay::Impl::start_member(std::size_t place, group::MemberConfig config) {
+  const bool is_old = run.libraries == Libraries::old ||
+                      (run.libraries == Libraries::mixed && random_.chance(1, old_one_in_));
+  if (!is_old && config.has_state) {
+    config.is_stored = config.has_rank && has_stored_states_ && random_.chance(1, 2);
+    if (gives_up_ && random_.chance(2, 3))
+      config.give_up_after = random_.between(milliseconds(50), 2 * run.timeout);
   }
+  processes.push_back(std::make_unique<GroupProgram>(context_, processes.size(), place,
+                                                     random_.fork(), config, is_old));
 }
 
 void GroupPlay::Impl::send() {
@@ -190,6 +222,45 @@ void GroupPlay::Impl::hit(GroupProcess& process, std::string_view moment, AimedF
 
 // ---- The end of the run ----
 
+bool GroupPlay::Impl::is_end_provable(const GroupProcess& process, const CopyRecord::Entry& entry) {
+  const RunOptions& options = run.options;
+  if (!process.rejoins()) return true;
+  if (process.index() >= programs_before_reboot[process.place()]) return process.has_left_note();
+  // The id of a machine includes that of its disk.
+  return entry.has_host && !options.changes() && !options.disk_loss;
+}
+
+void GroupPlay::Impl::give_up(std::uint64_t copy) {
+  const auto socket = run.host.connect_program(0);
+  if (!socket) return;
+  promise.administrator_gives_up(copy);
+  base::Buffer bytes;
+  liblock::protocol::encode(liblock::protocol::Hello{}, bytes);
+  liblock::protocol::encode(liblock::protocol::GiveUpCopies{1, kSimulatedGroup, copy}, bytes);
+  run.host.send_from_program(*socket, std::move(bytes));
+  run.host.run_at(run.now() + milliseconds(50),
+                  [=, this] { run.host.disconnect_program(*socket); });
+}
+
+void GroupPlay::Impl::tidy_up(const CopyRecord& listed) {
+  record_ = listed;
+  for (const CopyRecord::Entry& entry : record_.entries) {
+    const GroupProcess& process = *processes[*promise.owner_of(entry.copy)];
+    if (!process.is_alive() && !is_end_provable(process, entry)) give_up(entry.copy);
+  }
+  if (final_write_at_ <= run.troubled_until) run.final_write.reset();
+  if (run.final_write || !is_winding_down || unrest()) return;
+  const auto can_write = [](const auto& one) { return one->is_alive() && one->has_state(); };
+  if (const auto writer = std::ranges::find_if(processes, can_write); writer != processes.end()) {
+    final_write_at_ = run.now();
+    return (*writer)->send_final_write();
+  }
+  group::MemberConfig config;
+  while (!config.has_state) config = draw_config();
+  run.count("final_newcomer");
+  start_member(draw_place(), config);
+}
+
 std::optional<std::pair<ProgramIndex, const char*>> GroupPlay::Impl::unrest() const {
   std::vector<const GroupStream*> members;
   for (const auto& process : processes) {
@@ -209,6 +280,16 @@ std::optional<std::pair<ProgramIndex, const char*>> GroupPlay::Impl::unrest() co
       return std::pair(member->program, "has a view that does not list the living members");
     if (view.id != first->views.back()->id || member->in_view != first->in_view)
       return std::pair(member->program, "has not received the same as the others");
+    const bool needs_grant =
+        !record_.entries.empty() && member->peer.role != base::MemberRole::stateless;
+    if (needs_grant && member->grant_of(member->entries.back().key_view) == nullptr)
+      return std::pair(member->program, "has no grant");
+  }
+  for (const CopyRecord::Entry& entry : record_.entries) {
+    const ProgramIndex program = *promise.owner_of(entry.copy);
+    if (!processes[program]->is_alive()) return std::pair(program, "is dead, but still listed");
+    if (entry.complete_in != record_.generation)
+      return std::pair(program, "is not listed as complete");
   }
   return std::nullopt;
 }
@@ -233,12 +314,40 @@ void GroupPlay::installed(const base::Processor& at, const evs::Configuration& c
   impl_->run.troubled_until = std::max(impl_->run.troubled_until, impl_->run.now());
 }
 
+void GroupPlay::pass_note(std::uint64_t connection, NoteFiles::Descriptor note) {
+  for (const auto& process : impl_->processes) {
+    if (process->socket() == connection) return process->pass_note(std::move(note));
+  }
+}
+
+void GroupPlay::activated(std::uint64_t epoch, std::optional<std::uint64_t> donor) {
+  impl_->promise.activated(epoch, donor);
+}
+
+void GroupPlay::applied(const OrderedCopies& command) {
+  if (impl_->run.traces) impl_->run.host.trace("table", 0, trace_text(command));
+  impl_->promise.applied(command);
+}
+
+void GroupPlay::started(std::size_t node, std::uint64_t boot) {
+  if (std::exchange(impl_->boots.try_emplace(node, boot).first->second, boot) == boot) return;
+  impl_->run.count("reboots");
+  impl_->programs_before_reboot[node] = impl_->processes.size();
+  for (const auto& process : impl_->processes) {
+    if (process->place() == node && process->is_alive()) process->exit();
+  }
+}
+
+void GroupPlay::tidy_up(const CopyRecord& record) {
+  impl_->tidy_up(record);
+}
+
 void GroupPlay::wind_down() {
   impl_->is_winding_down = true;
 }
 
 bool GroupPlay::at_rest() const {
-  return !impl_->unrest();
+  return impl_->run.final_write && !impl_->unrest();
 }
 
 void GroupPlay::finish(bool is_settled) {
@@ -250,6 +359,7 @@ void GroupPlay::finish(bool is_settled) {
   }
   impl_->streams.finish(resting);
   impl_->states.finish();
+  impl_->promise.finish(is_settled);
   if (is_settled && unrest) impl_->run.report("LIVE", unrest->first, unrest->second);
 }
 

@@ -36,8 +36,10 @@ void GroupProcess::stop(Duration until) {
 void GroupProcess::exit() {
   trace("exits");
   close();
+  release_note(std::nullopt);
   is_alive_ = false;
   context_.states.exited(index_);
+  context_.promise.ended(index_);
 }
 
 bool GroupProcess::connect(std::uint32_t pid, base::MemberRole role) {
@@ -55,6 +57,12 @@ void GroupProcess::close() {
   std::exchange(stream_, nullptr)->is_open = false;
   unread_.clear();
   has_ended_ = false;
+  if (const auto unread = std::exchange(passed_note_, nullptr)) has_left_note_ = unread == note_;
+}
+
+void GroupProcess::release_note(std::optional<base::NoteState> state) {
+  if (note_ && state) note_->state = *state;
+  note_.reset();
 }
 
 void GroupProcess::write(base::Buffer bytes) {
@@ -69,6 +77,11 @@ void GroupProcess::receive(base::Bytes bytes, bool ends) {
 
 std::optional<base::Buffer> GroupProcess::read() {
   if (unread_.empty() && !has_ended_) return std::nullopt;
+  if (passed_note_) {
+    note_ = std::exchange(passed_note_, nullptr);
+    note_->state = base::NoteState::received;
+    has_left_note_ = true;
+  }
   const std::size_t size = std::min<std::size_t>(unread_.size(), 1 + random_.below(1024));
   const auto end = unread_.begin() + static_cast<std::ptrdiff_t>(size);
   base::Buffer bytes(unread_.begin(), end);

@@ -5,11 +5,11 @@
 #include <string_view>
 
 #include "base/random.h"
+#include "tests/sim/group_promise_checker.h"
 #include "tests/sim/group_state_checker.h"
+#include "tests/sim/note_files.h"
 
 namespace sim {
-
-inline constexpr base::GroupKey kSimulatedGroup{{std::byte{'g'}}};
 
 class GroupProcess;
 
@@ -17,6 +17,7 @@ struct GroupContext {
   GroupRun& run;
   GroupStreamChecker& streams;
   GroupStateChecker& states;
+  GroupPromiseChecker& promise;
 
   // A process calls this at the moments at which a fault is most harmful. The name is a literal.
   std::function<void(GroupProcess&, std::string_view)> reached;
@@ -36,10 +37,17 @@ class GroupProcess {
   const GroupStream* stream() const { return stream_; }  // It is null without a connection.
 
   void receive(base::Bytes bytes, bool ends);
+  void pass_note(NoteFiles::Descriptor note) { passed_note_ = std::move(note); }
+
+  // The process has ended, and its last note shows that.
+  bool has_left_note() const { return has_left_note_; }
+  virtual bool has_state() const { return false; }
+  virtual bool rejoins() const { return false; }
 
   // These must be called only while the process is running. stop() acts like SIGSTOP, whereas the
   // library keeps working during a stall.
   virtual void send() = 0;
+  virtual void send_final_write() {}
   virtual void leave() = 0;
   virtual void stall(Duration until) = 0;
   virtual void break_connection() = 0;
@@ -56,6 +64,7 @@ class GroupProcess {
 
   bool connect(std::uint32_t pid, base::MemberRole role);
   void close();
+  void release_note(std::optional<base::NoteState> state);
   void write(base::Buffer bytes);
 
   // Returns an empty buffer at the end of the connection, and nothing if it would block.
@@ -80,6 +89,10 @@ class GroupProcess {
   std::optional<std::uint64_t> socket_;
   base::Buffer unread_;
   bool has_ended_ = false;
+
+  NoteFiles::Descriptor passed_note_;  // It is still in the socket.
+  NoteFiles::Descriptor note_;
+  bool has_left_note_ = false;
 };
 
 }  // namespace sim

@@ -10,13 +10,19 @@ namespace sim {
 using std::chrono::milliseconds;
 
 GroupProgram::GroupProgram(const GroupContext& context, ProgramIndex index, std::size_t place,
-                           base::Random random, const group::MemberConfig& config)
+                           base::Random random, const group::MemberConfig& config, bool is_old)
     : GroupProcess(context, index, place, random),
       config_(config),
       pace_(random_.chance(1, 2) ? Duration(0) : random_.between(Duration(0), milliseconds(10))),
       events_(run_, context.streams, context.states, index),
-      ends_(run_, context.streams, context.states, index, config) {
-  if (config.has_state) context.states.start(index);
+      ends_(run_, context.streams, context.states, context.promise, index, config) {
+  if (!is_old) copy_.emplace().rejoins = config.rejoins;
+  if (!config.has_state) return;
+  const std::uint64_t number = random_.below(UINT32_MAX) * kCopyNumberBase + index + 1;
+  if (copy_) copy_->number = number;
+  run_.has_old_state |= is_old;
+  context.states.start(index, config.is_stored);
+  context.promise.start(index, number, config);
 }
 
 void GroupProgram::turn() {
@@ -44,13 +50,17 @@ void GroupProgram::drive() {
   if (!member_.end() || std::exchange(has_member_ended_, true)) return;
   trace(std::string("ends: ") + group::describe(*member_.end()));
   ends_.ended(*member_.end());
+  context_.promise.ended(index());
   connection_.reset();
   close();
+  release_note(base::NoteState::stopped);
 }
 
 // All members have the process id 1, as they would in containers.
 void GroupProgram::open_connection() {
+  if (copy_) ++copy_->connection;
   if (!connect(1, member_.role())) return disconnect(nullptr);
+  stream_->has_copy_id = copy_.has_value();
   excuse_silence(run_.now());
   connection_.emplace(Instant{clock(), clock()}, group::ConnectionConfig{{},
                                                                          "simulated",
@@ -58,7 +68,8 @@ void GroupProgram::open_connection() {
                                                                          1,
                                                                          stream_->peer.name,
                                                                          member_.role(),
-                                                                         answer_timeout_});
+                                                                         answer_timeout_,
+                                                                         copy_});
 }
 
 // These are the steps of Connection::pump(), with the checkers between them.
@@ -81,6 +92,22 @@ void GroupProgram::pump() {
   if (connection_->end()) return disconnect(&*connection_->end());
   if (run_.now() > silent_since_ + 3 * answer_timeout_)
     run_.report("END", index(), "has not noticed that its daemon hangs");
+  send_outgoing();
+  while (const auto request = member_.poll_request()) {
+    if (run_.traces) trace(trace_text(*request));
+    connection_->send(*request);
+    const auto* claim = std::get_if<group::GrantClaim>(&*request);
+    if (claim == nullptr) continue;
+    context_.promise.claims(*stream_, *claim);
+    ends_.claims(*claim);
+    context_.reached(*this, "group_claim");
+  }
+  if (member_.poll_exit()) connection_->exit();
+  write(connection_->poll_transmit());
+  check_buffers();
+}
+
+void GroupProgram::send_outgoing() {
   while (const group::Outgoing* next = member_.next_outgoing()) {
     if (!connection_->send(*next)) break;
     if (next->control) {
@@ -90,9 +117,6 @@ void GroupProgram::pump() {
     }
     member_.pop_outgoing();
   }
-  if (member_.poll_exit()) connection_->exit();
-  write(connection_->poll_transmit());
-  check_buffers();
 }
 
 void GroupProgram::pass_on(group::StreamEvent event) {
@@ -100,6 +124,7 @@ void GroupProgram::pass_on(group::StreamEvent event) {
   context_.streams.received(*stream_, event);
   if (run_.violation) return;
   context_.states.observe(*stream_, event);
+  context_.promise.observe(*stream_, event);
   ends_.observe(event, member_.buffered_bytes());
   if (const auto* view = std::get_if<group::ViewPtr>(&event)) {
     if (stream_->views.size() == 1) {
@@ -119,6 +144,9 @@ void GroupProgram::mark_moment(const group::Outgoing& message) {
   const group::Control control = *group::decode_control(message.payload);
   if (std::holds_alternative<group::Offer>(control)) context_.reached(*this, "group_offer");
   if (std::holds_alternative<group::Retry>(control)) context_.reached(*this, "group_retry");
+  if (std::holds_alternative<group::Bid>(control)) context_.reached(*this, "group_bid");
+  if (std::holds_alternative<group::Granted>(control)) context_.reached(*this, "group_granted");
+  if (std::holds_alternative<group::Appeal>(control)) run_.count("appeals");
   const auto* chunk = std::get_if<group::Chunk>(&control);
   if (chunk != nullptr && (chunk->is_last || chunk->offset >= config_.window_bytes))
     context_.reached(*this, chunk->is_last ? "group_last_chunk" : "group_chunk");
@@ -126,6 +154,7 @@ void GroupProgram::mark_moment(const group::Outgoing& message) {
 
 void GroupProgram::disconnect(const group::ConnectionEnd* end) {
   trace("is disconnected" + (end == nullptr ? "" : ": " + end->advice));
+  if (connection_) write(connection_->poll_transmit());
   ends_.disconnected(end);
   member_.handle_disconnected(clock(), end == nullptr || end->may_retry());
   connection_.reset();
@@ -133,7 +162,10 @@ void GroupProgram::disconnect(const group::ConnectionEnd* end) {
 }
 
 void GroupProgram::break_connection() {
-  if (connection_) disconnect(nullptr);
+  if (connection_) {
+    connection_->abandon();
+    disconnect(nullptr);
+  }
   wake_at(run_.now());
 }
 
@@ -149,6 +181,8 @@ const char* GroupProgram::unrest() const {
   if (!view_->quorate || view_->transitional) return "has no regular view with a quorum";
   if (events_.unanswered()) return "has a message without an outcome";
   if (!saves_.empty() || member_.next_timeout()) return "is still busy with a transfer";
+  if (has_state() && run_.final_write && confirmed_last_ != run_.final_write)
+    return "has not seen the final write confirmed";
   return member_.buffered_bytes() > 0 ? "has not freed its buffers" : nullptr;
 }
 

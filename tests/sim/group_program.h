@@ -14,9 +14,12 @@ namespace sim {
 class GroupProgram : public GroupProcess {
  public:
   GroupProgram(const GroupContext& context, ProgramIndex index, std::size_t place,
-               base::Random random, const group::MemberConfig& config);
+               base::Random random, const group::MemberConfig& config, bool is_old);
 
+  bool has_state() const override { return config_.has_state; }
+  bool rejoins() const override { return config_.rejoins; }
   void send() override;
+  void send_final_write() override;
   void leave() override;
   void stall(Duration until) override;
   void break_connection() override;
@@ -45,6 +48,7 @@ class GroupProgram : public GroupProcess {
   void drive();
   void open_connection();
   void pump();
+  void send_outgoing();
   void pass_on(group::StreamEvent event);
   void mark_moment(const group::Outgoing& message);
   void disconnect(const group::ConnectionEnd* end);
@@ -52,6 +56,7 @@ class GroupProgram : public GroupProcess {
   void excuse_silence(Duration until) { silent_since_ = std::max(silent_since_, until); }
 
   // The program's part is in group_program_script.cc.
+  void submit(MessageIndex composed);
   bool work();
   void handle(const group::Event& event);
   void on_message(const group::Message& message);
@@ -68,6 +73,7 @@ class GroupProgram : public GroupProcess {
   const bool takes_snapshots_ = random_.chance(1, 2);
   const bool reads_to_end_ = random_.chance(3, 4);
 
+  std::optional<base::CopyId> copy_;  // An old library has none.
   group::Member member_{config_};
   std::optional<group::Connection> connection_;
   GroupEventChecker events_;
@@ -76,6 +82,7 @@ class GroupProgram : public GroupProcess {
   bool has_member_ended_ = false;
 
   group::ViewPtr view_;
+  std::optional<MessageIndex> confirmed_last_;
   Duration busy_until_{};
   std::list<Saving> saves_;
   std::optional<Loading> load_;

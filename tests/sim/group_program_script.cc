@@ -10,8 +10,18 @@ void GroupProgram::send() {
   if (member_.end() || ends_.facts.is_leaving) return;
   std::optional<MemberId> to;
   if (view_ && random_.chance(1, 4)) to = view_->members[random_.below(view_->members.size())].id;
-  const MessageIndex composed = compose(to);
+  submit(compose(to));
+}
+
+void GroupProgram::send_final_write() {
+  run_.final_write = context_.streams.compose(index(), 0, true, std::nullopt);
+  trace("sends the final " + message_name(*run_.final_write));
+  submit(*run_.final_write);
+}
+
+void GroupProgram::submit(MessageIndex composed) {
   const GroupMessage& message = context_.streams.message(composed);
+  const std::optional<MemberId>& to = message.to;
   if (const auto number = member_.send(message.payload, message.safe, to)) {
     events_.accepted(composed, *number);
   } else if (to && stream_ != nullptr && !stream_->views.empty() &&
@@ -27,10 +37,10 @@ void GroupProgram::leave() {
   trace("leaves");
   ends_.facts.is_leaving = true;
   member_.leave();
-  saves_.clear();
   load_.reset();
   rank_.reset();
   context_.states.exited(index());
+  context_.promise.ended(index());
   wake_at(run_.now());
 }
 
@@ -64,8 +74,8 @@ bool GroupProgram::work() {
   if (const auto rank = std::exchange(rank_, std::nullopt)) {
     member_.set_rank(clock(), rank->first, rank->second);
     ends_.facts.ranking_since.reset();
-  } else {
-    handle(*member_.poll_event(clock()));
+  } else if (const auto event = member_.poll_event(clock())) {
+    handle(*event);
   }
   return true;
 }
@@ -81,13 +91,17 @@ void GroupProgram::handle(const group::Event& event) {
   GroupStateChecker& states = context_.states;
   if (const auto* view = std::get_if<group::ViewPtr>(&event)) {
     view_ = *view;
-    if (config_.has_state) states.on_view(index(), *view_, events_.original_view());
+    if (!config_.has_state) return;
+    states.on_view(index(), *view_, events_.original_view());
+    context_.promise.on_view(events_.stream(), events_.position(), *view_,
+                             states.writes_of(index()));
   } else if (const auto* save = std::get_if<group::Save>(&event)) {
     const std::size_t bytes = random_.below(run_.state_bytes_max);
     saves_.push_back({draw_task(save->task, bytes), states.begin_save(index(), bytes)});
     context_.reached(*this, "group_save");
   } else if (const auto* load = std::get_if<group::Load>(&event)) {
     states.begin_load(index());
+    context_.promise.begin_load(index());
     load_ = {draw_task(load->task, run_.state_bytes_max), {}};
     context_.reached(*this, "group_load");
   } else if (const auto* rank = std::get_if<group::Rank>(&event)) {
@@ -104,11 +118,16 @@ void GroupProgram::handle(const group::Event& event) {
 }
 
 void GroupProgram::on_message(const group::Message& message) {
-  if (message.direct || !config_.has_state) return;
+  if (message.direct) return;
   const MessageIndex applied = *context_.streams.identify(message.payload);
-  context_.states.apply(index(), applied, message.transitional);
-  if (message.safe && !message.transitional && view_->quorate)
-    context_.states.confirmed(applied, *view_);
+  if (config_.has_state) context_.states.apply(index(), applied, message.transitional);
+  if (!message.safe || message.transitional || !view_->quorate || !message.may_confirm) return;
+  if (!config_.has_state)
+    return context_.promise.on_confirmed(events_.stream(), events_.position(), {});
+  confirmed_last_ = applied;
+  context_.states.confirmed(applied, *view_);
+  context_.promise.on_confirmed(events_.stream(), events_.position(),
+                                context_.states.writes_of(index()));
 }
 
 // ---- Saving and loading ----

@@ -8,6 +8,7 @@
 namespace sim {
 
 void GroupStateChecker::observe(const GroupStream& stream, const group::StreamEvent& event) {
+  if (stream.entries.empty()) return;
   first_seen_.try_emplace(stream.entries.back().view_id, run_.now());
   seen_by_.emplace(stream.entries.back().view_id, stream.program);
   if (stream.views.back()->quorate) quorate_since_.try_emplace(&stream, run_.now());
@@ -34,7 +35,8 @@ void GroupStateChecker::confirmed(MessageIndex message, const group::View& view)
 
 // ---- A program's copy ----
 
-void GroupStateChecker::start(ProgramIndex program) {
+void GroupStateChecker::start(ProgramIndex program, bool is_stored) {
+  copies_[program].is_stored = is_stored;
   copies_[program].state.founder = program;
 }
 
@@ -80,7 +82,7 @@ void GroupStateChecker::apply(ProgramIndex program, MessageIndex message, bool i
   if (copy.loads > 0)
     return run_.report("PARTIAL", program, "received a message between a load and its view");
   if (!is_marked && copy.view->quorate &&
-      std::exchange(copy.state.set_aside_at, std::nullopt) > resumed_at_)
+      std::exchange(copy.state.set_aside_at, std::nullopt) > resumed_at_ && has_old_rules())
     run_.report("RETURN", program,
                 "did not wait for other members before " + message_name(message));
   copy.state.writes.push_back(message);
@@ -101,7 +103,8 @@ void GroupStateChecker::note_quorum(Copy& copy, bool is_marked, bool is_new) {
 }
 
 void GroupStateChecker::superseded(ProgramIndex program) {
-  if (!has_complete_state(program))
+  const Copy& copy = copies_.at(program);
+  if (!has_complete_state(program) && !(copy.is_stored && copy.loads == 0))
     run_.report("SUPERSEDED", program, "was notified although it has no state to read");
   copies_.at(program).is_superseded = true;
   set_aside(program);
@@ -121,8 +124,9 @@ std::uint64_t GroupStateChecker::rank(ProgramIndex program, const group::Rank& r
   const Copy& copy = copies_.at(program);
   const State& state = copy.state;
   if (copy.loads > 0) run_.report("PARTIAL", program, "was asked to rank a partial state");
-  if (request.messages != state.writes.size() || request.epoch < state.quorum_min.first ||
-      request.epoch > state.quorum_max.first)
+  const bool is_epoch_wrong =
+      request.epoch < state.quorum_min.first || request.epoch > state.quorum_max.first;
+  if (request.messages != state.writes.size() || (is_epoch_wrong && has_old_rules()))
     run_.report("CHOICE", program, "was given a wrong history for the state that it ranks");
   return rank_of(state);
 }
@@ -150,7 +154,7 @@ std::optional<SaveIndex> GroupStateChecker::identify(base::Bytes bytes) const {
 
 void GroupStateChecker::begin_load(ProgramIndex program) {
   Copy& copy = copies_.at(program);
-  if (copy.view && !copy.is_superseded)
+  if ((copy.view || copy.is_stored) && !copy.is_superseded)
     run_.report("SUPERSEDED", program, "had its state replaced without a notification");
   ++copy.loads;
   copy.loaded.reset();
@@ -178,7 +182,7 @@ void GroupStateChecker::replace(ProgramIndex program, const group::View& view,
   run_.count("transfers");
   if (view.id.retry > 0) run_.count("donor_replaced");
   if (copy.loads > 1) run_.count("load_repeated");
-  if (copy.view && copy.loads == 1) {
+  if (copy.view && copy.loads == 1 && has_old_rules()) {
     if (view.id.retry == 0) check_choice(program, save, original);
     const auto fork = std::ranges::mismatch(copy.state.writes, save.state.writes).in1;
     std::vector<MessageIndex> dropped(fork, copy.state.writes.end());

@@ -4,9 +4,13 @@
 //   PARTIAL     A view follows a load only if that has read all of a successful save.
 //   EQUAL       A loaded state is that of its view. All states at an unmarked view are equal.
 //   SUPERSEDED  A program is notified before its state is replaced.
-//   CHOICE      No state is replaced by one that the rule in docs/groups.md places lower.
-//   RETURN      A state that was brought back confirms nothing until others have had time to
-//   rejoin. LOSS        A confirmed write is lost only in the cases that docs/groups.md lists.
+//
+// The rules of version 0.10.0 promise less than group_promise_checker.h. These properties hold if
+// all libraries follow them:
+//
+//   CHOICE      No state is replaced by one that those rules place lower.
+//   RETURN      A state that was brought back confirms nothing until others could have rejoined.
+//   LOSS        A confirmed write is lost only to a later quorum, a time-out or a rank.
 #pragma once
 
 #include <deque>
@@ -29,7 +33,7 @@ class GroupStateChecker {
   void confirmed(MessageIndex message, const group::View& view);
 
   // The remaining calls concern only programs with a state.
-  void start(ProgramIndex program);
+  void start(ProgramIndex program, bool is_stored = false);
   void on_view(ProgramIndex program, const group::View& view, const group::View& original);
   void apply(ProgramIndex program, MessageIndex message, bool is_marked);
   void superseded(ProgramIndex program);
@@ -46,6 +50,9 @@ class GroupStateChecker {
   void begin_load(ProgramIndex program);
   void complete_load(ProgramIndex program, base::Bytes bytes);
 
+  const std::vector<MessageIndex>& writes_of(ProgramIndex program) const {
+    return copies_.at(program).state.writes;
+  }
   bool has_complete_state(ProgramIndex program) const;
   bool may_be_tentative(ProgramIndex program) const;
   void finish();
@@ -77,6 +84,7 @@ class GroupStateChecker {
     std::size_t loads = 0;  // This and the next two refer to the time since the last view.
     std::optional<SaveIndex> loaded;
     std::optional<SaveIndex> saved;
+    bool is_stored = false;  // The program has a state from its disk, and no view yet.
   };
   struct Save {
     ProgramIndex donor = 0;
@@ -96,6 +104,7 @@ class GroupStateChecker {
     State state;
   };
 
+  bool has_old_rules() const { return run_.libraries == Libraries::old; }
   std::uint64_t rank_of(const State& state) const;
   void note_quorum(Copy& copy, bool is_marked, bool is_new);
   void bind(ProgramIndex program, SaveIndex save, const ViewId& view);

@@ -21,6 +21,11 @@ bool is_on_own_side(const group::View& view, const MemberId& id) {
   return peer != nullptr && peer->side == (self == nullptr ? 0 : self->side);
 }
 
+bool lists_state(const std::vector<group::Peer>& peers) {
+  return std::ranges::any_of(
+      peers, [](const group::Peer& peer) { return peer.role != base::MemberRole::stateless; });
+}
+
 }  // namespace
 
 bool have_same_contents(const group::View& one, const group::View& other) {
@@ -72,6 +77,7 @@ void GroupStreamChecker::sent(GroupStream& stream, base::Bytes payload) {
     return run_.report("ORDER", stream.program, "had a message changed or sent twice");
   if (stream.last_sent) messages_[*stream.last_sent].successors.insert(*index);
   stream.last_sent = index;
+  messages_[*index].sent_at = run_.now();
   stream.in_flight.push_back(*index);
 }
 
@@ -90,8 +96,22 @@ void GroupStreamChecker::on(GroupStream& stream, const group::ViewPtr& view) {
     run_.report("VIEW", stream.program, "went back to " + view_name(view->id));
   check_sides(stream, *view);
   check_quorum(stream, *view);
+  if (uses_grants_.try_emplace(view->id, view->uses_grants).first->second != view->uses_grants)
+    run_.report("VIEW", stream.program, "disagrees on the rules for " + view_name(view->id));
+  const auto has_old_state = [this](const group::Peer& peer) {
+    return peer.role != base::MemberRole::stateless && !streams_.at(peer.name).has_copy_id;
+  };
+  if (!run_.violation && view->uses_grants && std::ranges::any_of(view->members, has_old_state))
+    run_.report("VIEW", stream.program,
+                "uses grants with an old library in " + view_name(view->id));
+  if (lists_state(view->members))
+    stream.first_state_at = std::min(stream.first_state_at, stream.entries.size());
+  const bool is_key = stream.views.empty() || view->cause == group::ViewCause::ring ||
+                      lists_state(view->joined) || lists_state(view->left);
+  const ViewId key_view = is_key ? view->id : stream.entries.back().key_view;
   stream.views.push_back(view);
-  stream.entries.push_back({GroupStream::Entry::Kind::view, view->id, view, 0, view->transitional});
+  stream.entries.push_back(
+      {GroupStream::Entry::Kind::view, view->id, view, 0, view->transitional, key_view});
   stream.in_view.clear();
 }
 
@@ -174,18 +194,37 @@ void GroupStreamChecker::check_quorum(const GroupStream& stream, const group::Vi
 
 // ---- Messages ----
 
-void GroupStreamChecker::on(GroupStream& stream, const group::Message& message) {
-  using Kind = GroupStream::Entry::Kind;
+void GroupStreamChecker::on_control(GroupStream& stream, const group::Message& message) {
+  const auto control = group::decode_control(message.payload);
+  if (!control || stream.peer.role == base::MemberRole::stateless)
+    return run_.report("DIRECT", stream.program, "received a control message that is not for it");
   const group::ViewPtr& view = stream.views.back();
   ViewId view_id = stream.entries.back().view_id;
-  if (message.control) {
-    const auto control = group::decode_control(message.payload);
-    if (!control || stream.peer.role == base::MemberRole::stateless)
-      return run_.report("DIRECT", stream.program, "received a control message that is not for it");
-    if (!std::holds_alternative<group::Retry>(*control) || message.transitional) return;
-    ++view_id.retry;
-    return stream.entries.push_back({Kind::view, view_id, view, 0, view->transitional});
+  ViewId key_view = stream.entries.back().key_view;
+  ++view_id.retry;
+  if (message.transitional && (std::holds_alternative<group::Bid>(*control) ||
+                               std::holds_alternative<group::Decide>(*control)))
+    stream.doubted.insert(key_view);
+  if (const auto* granted = std::get_if<group::Granted>(&*control)) {
+    if (granted->view != key_view || stream.grant_of(key_view) != nullptr) return;
+    stream.grants.push_back(
+        {stream.entries.size(), key_view, granted->generation, message.transitional});
+    if (!granted->is_gap) return;
+  } else if (std::holds_alternative<group::Retry>(*control) ||
+             (std::holds_alternative<group::Appeal>(*control) && view->uses_grants)) {
+    key_view = view_id;
+  } else {
+    return;
   }
+  if (message.transitional) return;
+  stream.entries.push_back(
+      {GroupStream::Entry::Kind::view, view_id, view, 0, view->transitional, key_view});
+}
+
+void GroupStreamChecker::on(GroupStream& stream, const group::Message& message) {
+  using Kind = GroupStream::Entry::Kind;
+  if (message.control) return on_control(stream, message);
+  const group::ViewPtr& view = stream.views.back();
   const auto index = identify(message.payload);
   if (!index) return run_.report("ORDER", stream.program, "received a message that nobody sent");
   const auto report = [&](const char* property, const char* what) {
@@ -206,8 +245,9 @@ void GroupStreamChecker::on(GroupStream& stream, const group::Message& message) 
     stream.in_flight.pop_front();
     known.returned_in = view;
   }
-  stream.entries.push_back(
-      {known.to ? Kind::direct : Kind::multicast, view_id, view, *index, message.transitional});
+  stream.entries.push_back({known.to ? Kind::direct : Kind::multicast,
+                            stream.entries.back().view_id, view, *index, message.transitional,
+                            stream.entries.back().key_view});
   if (!known.sender->enters) run_.count("from_non_member");
   if (known.to) return;
   if (!message.transitional) {

@@ -30,15 +30,33 @@ struct GroupStream {
     group::ViewPtr view;  // For a message, this is the view in which it arrived.
     MessageIndex message = 0;
     bool transitional = false;
+    ViewId key_view{};  // At this view, the ring or the members with a state last changed.
   };
+
+  // This is a Granted that names the current key view. It comes before the entry at `position`.
+  struct Grant {
+    std::size_t position = 0;
+    ViewId view;
+    std::uint64_t generation = 0;
+    bool transitional = false;
+  };
+
+  const Grant* grant_of(const ViewId& key_view) const {
+    const auto found = std::ranges::find(grants, key_view, &Grant::view);
+    return found == grants.end() ? nullptr : &*found;
+  }
 
   ProgramIndex program = 0;
   group::Peer peer;  // The id is set once it has appeared in any view.
   bool enters = true;
   bool is_open = true;
+  bool has_copy_id = false;
 
   std::vector<Entry> entries;
   std::vector<group::ViewPtr> views;
+  std::vector<Grant> grants;
+  std::set<ViewId> doubted;               // The ring broke up during the choices at these views.
+  std::size_t first_state_at = SIZE_MAX;  // This entry is the first to list a member with a state.
   std::set<MessageIndex> received;
   std::deque<MessageIndex> in_flight;
   std::optional<MessageIndex> last_sent;
@@ -55,6 +73,7 @@ struct GroupMessage {
   const GroupStream* sender = nullptr;
   group::ViewPtr returned_in;  // In this view, the sender received the message or its receipt.
   std::set<MessageIndex> successors;
+  Duration sent_at{};
 };
 
 class GroupStreamChecker {
@@ -82,6 +101,8 @@ class GroupStreamChecker {
   void on(GroupStream& stream, const group::ViewPtr& view);
   void on(GroupStream& stream, const group::Message& message);
   void on(GroupStream& stream, const group::Receipt& receipt);
+  void on(GroupStream&, const group::GrantVerdict&) {}
+  void on_control(GroupStream& stream, const group::Message& message);
   void check_identities(const GroupStream& stream, const group::View& view);
   void check_sides(const GroupStream& stream, const group::View& view);
   void check_quorum(const GroupStream& stream, const group::View& view);
@@ -96,6 +117,7 @@ class GroupStreamChecker {
   std::map<MemberId, const GroupStream*> owners_;
   std::deque<GroupMessage> messages_;
   std::map<ViewId, group::ViewPtr> views_;
+  std::map<ViewId, bool> uses_grants_;
   std::map<ViewId, std::vector<MessageIndex>> unmarked_;
   std::map<std::pair<ViewId, std::uint32_t>, std::pair<ViewId, std::vector<MessageIndex>>> sides_;
 

@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "lockd/record/legacy.h"
 #include "tests/sim/ballast.h"
+#include "tests/sim/group_table.h"
 
 namespace sim {
 
@@ -186,6 +187,11 @@ void Machine::start(Duration true_time) {
     config.replica.boot_id = boots();
     config.replica.machine_id = machine_id;
     config.sessions.notes = notes;
+    if (copy_notes && machine_id != 0 && std::exchange(copy_notes->boot, boots()) != boots())
+      copy_notes->folder.reset();
+    config.sessions.copy_notes = copy_notes;
+    config.sessions.copy_window_min = kReturnWindow;
+    config.sessions.copy_window_max = 3 * kReturnWindow;
     config.replica.cluster = cluster_;
     if (disk_.record()->last_active.number == 0) {
       config.replica.inherited = inherited_.set;

@@ -63,6 +63,9 @@ class Machine : private evs::TraceSink {
   std::shared_ptr<NoteFiles> notes;
   std::uint64_t machine_id = 0;
 
+  // Only the workload `groups` has these. Their boot changes only if the machine has an id.
+  std::shared_ptr<NoteFiles> copy_notes;
+
   // An orderly stop has two steps, like Service::stop() and Service::end() in lockd/shell/.
   void stop(Duration true_time);
   bool leaving() const { return leaving_; }

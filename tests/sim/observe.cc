@@ -8,6 +8,7 @@
 #include "evs/ring.h"
 #include "lockd/replica/ring_message.h"
 #include "tests/sim/read_barriers.h"
+#include "tests/sim/read_copies.h"
 #include "tests/sim/world.h"
 
 namespace sim {
@@ -269,6 +270,8 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
   told.donor = holders.front();
   epoch_numbers_.try_emplace(epoch, told.epoch);
   told.donor_epoch = activate.donor ? epoch_numbers_[activate.donor->epoch] : 0;
+  if (groups_)
+    groups_->activated(told.epoch, told.cold ? std::nullopt : std::optional(told.donor_epoch));
   check_warm(activate);
   saved_table_checker_.activated(machines_[acting_]->processor(), epoch, told, activate.token_base,
                                  configuration.kind == evs::ConfigurationKind::regular);
@@ -351,6 +354,11 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
     if (!std::holds_alternative<lockd::NodeStopping>(*command))
       told.sender_boot = boots_.at(told.sender);
     read_orphans_and_holds(*command, state, told);
+    if (auto copies = groups_ ? read_copies(*command, state) : std::nullopt) {
+      copies->epoch = told.place.epoch;
+      copies->place = {delivery.ring, delivery.sequence, delivery.index};
+      groups_->applied(*copies);
+    }
     if (told.hold) houses_.erase(told.hold->hold.session);
     if (const auto* revoke = std::get_if<lockd::Revoke>(&*command))
       told.revoke = read_revocation(*revoke, state, effects);

@@ -13,6 +13,19 @@ constexpr Duration kProgramPipeTime = std::chrono::microseconds(20);
 
 }  // namespace
 
+// Without a machine id, a new boot id proves nothing, so programs can outlive it.
+void World::begin_groups() {
+  groups_.emplace(options_, static_cast<ProgramHost&>(*this), coverage_, trace_);
+  for (const auto& machine : machines_) {
+    if (options_.seed % 3 == 0) machine->machine_id = 100;
+    machine->copy_notes = std::make_shared<NoteFiles>();
+    machine->copy_notes->pass = [this](lockd::ConnectionId connection, const base::NoteName&,
+                                       NoteFiles::Descriptor note) {
+      groups_->pass_note(base::value(connection), std::move(note));
+    };
+  }
+}
+
 void World::run_at(Duration at, std::function<void()> action) {
   program_actions_.push_back(std::move(action));
   queue_.push(at, Happening::program_action, 0, program_actions_.size() - 1);
@@ -47,7 +60,8 @@ std::optional<std::uint64_t> World::connect_program(std::size_t place) {
   connections_.emplace_back();
   place_of_.emplace(connection, place);
   if (has_agent) {
-    open_channel(place - machines_.size(), connection, root);
+    const std::size_t agent = place - machines_.size();
+    open_channel(agent, connection, groups_ ? lockd::peer_behind(agent_name(agent), 0, 1) : root);
   } else {
     acting_ = place;
     machines_[place]->connect(now_, lockd::ConnectionId{connection}, root);

@@ -625,7 +625,8 @@ RunOptions draw_groups(std::uint64_t seed) {
   o.barrier_clients = o.many_holders = 0;
   o.traffic = {.good_clocks = o.traffic.good_clocks};
   o.core = false;
-  o.faulty_time += milliseconds(1500);
+  // The first grant has to wait for the window of the cold start.
+  o.faulty_time += milliseconds(random.chance(1, 3) ? 7000 : 3500);
   if (o.agents == 0 && random.chance(1, 4)) o.agents = 1;
   if (random.chance(1, 2))
     o.partition_every = random.between(milliseconds(300), milliseconds(1200));
@@ -634,6 +635,11 @@ RunOptions draw_groups(std::uint64_t seed) {
     take_faults_away(o);
     o.aimed_faults = o.disk_errors = o.slow_disks = o.sluggish_disks = o.lost_results = false;
     o.agent_fault_every = Duration(0);
+  } else if (random.chance(1, 4)) {
+    o.blackouts = true;
+    o.crash_every = random.between(milliseconds(600), milliseconds(2000));
+  } else if (random.chance(1, 4)) {
+    o.restarts.every = random.between(milliseconds(600), milliseconds(2500));
   }
   return o;
 }

@@ -118,7 +118,9 @@ GROUP_COUNTERS = [f"groups.{name}" for name in (
     "event.undeliverable", "event.unknown_outcome", "behind_agent", "old_style_views", "from_non_member",
     "stopped_reading", "daemon_hangs", "save_failed", "save_timed_out", "end.left", "end.disconnected", "end.too_slow",
     "end.save_failed", "end.load_failed", "end.load_timed_out", "end.rank_timed_out", "end.no_answer", "end.no_state",
-    "marked_while_tentative",
+    "marked_while_tentative", "marked_without_grant", "grants", "refusals", "confirmed_under_grant", "may_have_lost",
+    "loss_reported", "write_overruled", "cold_start_with_keepers", "reboots", "record_dropped", "entry.exited",
+    "entry.given_up", "entry.given_up_by_member", "end.no_grant", "final_newcomer",
 )]
 
 # The sizes of the workload `links`, and whether a link can be dead in one direction only.

@@ -103,8 +103,7 @@ World::~World() {
 RunResult World::run() {
   if (trace_) std::printf("%s\n", options_.to_string().c_str());
   MomentListener::current = this;
-  if (options_.workload == Workload::groups)
-    groups_.emplace(options_, static_cast<ProgramHost&>(*this), coverage_, trace_);
+  if (options_.workload == Workload::groups) begin_groups();
   for (std::size_t i = 0; i < machines_.size(); ++i) restart(i);
   if (options_.plan) begin_plan();
   if (options_.agents > 0) begin_agents();

@@ -308,6 +308,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void kill_agent(std::size_t index);
 
   // HTTP servers and programs in groups: programs.cc.
+  void begin_groups();
   Duration now() const override { return now_; }
   void run_at(Duration at, std::function<void()> action) override;
   void run_program_action(std::uint64_t number);
