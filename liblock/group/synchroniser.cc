@@ -155,7 +155,9 @@ void Synchroniser::on_granted(const Granted& granted, Message message) {
 
 void Synchroniser::on_abort(const Abort& abort) {
   if (abort.why == Abort::Why::too_slow) return retry_or_fail(Error::too_slow);
-  retry_or_fail(abort.why == Abort::Why::save_failed ? Error::save_failed : Error::no_answer);
+  if (abort.why == Abort::Why::save_failed) return retry_or_fail(Error::save_failed);
+  // A donor with a shorter time-out gives up first on a program that does not read.
+  retry_or_fail(replica_.awaits_program() ? Error::load_timed_out : Error::no_answer);
 }
 
 Contest* Synchroniser::open_contest_at(const ViewId& view) {

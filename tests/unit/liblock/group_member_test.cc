@@ -137,6 +137,15 @@ TEST_CASE_FIXTURE(
   CHECK(b.state == text + "y");
 }
 
+TEST_CASE_FIXTURE(Pair, "a joiner whose load hangs is blamed even if its donors give up first") {
+  MemberConfig patient = small_config();
+  patient.timeout = 10 * kTimeout;
+  Program& joiner = add(&a, patient);
+  joiner.hangs_at = 100;
+  run(5 * kTimeout);
+  CHECK(joiner.member.end() == Error::load_timed_out);
+}
+
 TEST_CASE_FIXTURE(Pair,
                   "a donor stays within one window of its joiner and gives up on a stopped one") {
   Program& joiner = add(&a);
