@@ -212,8 +212,10 @@ void LockChecker::Impl::check_recovered(const Applied& applied) {
       const Session& session = sessions_[name.session];
       // Whoever was closed there since then has left behind what its node keeps for others.
       const bool since_then = session.attached_by >= since || session.ended_by >= since;
-      // The locks of an ended session count only in a joined lockspace, which left_of() checks.
-      if (!lock.held || session.at != processor || since_then || session.ended) continue;
+      // From format 13, the locks of an ended session count only in a joined lockspace, which
+      // left_of() checks.
+      const bool is_exempt = session.ended && format_ >= kFormatOfWholeFailures;
+      if (!lock.held || session.at != processor || since_then || is_exempt) continue;
       report("SPACE", text(applied.at) + base::to_string(processor) + " is recovered by " +
                           text(applied.place) + ", but " + text(name) + " of it is held");
       break;

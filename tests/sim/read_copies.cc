@@ -24,8 +24,9 @@ CopyRecord read_record(const lockd::State& state) {
   if (record == nullptr) return {};
   CopyRecord read{record->generation, record->view, {}};
   for (const auto& [copy, entry] : record->entries) {
-    read.entries.push_back(
-        {copy, entry.member, entry.generation, entry.complete_in, entry.host.machine != 0});
+    // A simulated machine can have the boot id 0, which a daemon takes for an unknown one.
+    const bool has_host = entry.host.machine != 0 && entry.host.boot != 0;
+    read.entries.push_back({copy, entry.member, entry.generation, entry.complete_in, has_host});
   }
   return read;
 }
