@@ -78,7 +78,11 @@ void Synchroniser::bid(base::Duration now, const Contest& contest) {
   if (contest.has_own_side_bid()) return limit_wait(now, view);
   Copy copy = replica_.copy();
   if (copy == Copy::initial) {
-    if (view.quorate && claimant_.is_record_unknown()) return;
+    if (view.quorate && claimant_.is_record_unknown()) {
+      // The daemon has no table yet, which is not the fault of the other members.
+      if (!MUTANT("newcomer_times_out_without_table")) turn_->since = now;
+      return;
+    }
     if (!turn_->has_offered)
       may_not_found_ = claimant_.is_listed() && (view.quorate || may_not_found_);
     if (may_not_found_) copy = Copy::none;
@@ -98,10 +102,10 @@ void Synchroniser::bid(base::Duration now, const Contest& contest) {
           is_final(copy, view)};
   if (copy == Copy::none && MUTANT("broken_load_forgets_position")) bid.highest = {};
   if (!turn_->rank_task) bid.rank = turn_->rank.value_or(0);
-  if (copy == Copy::current) {
-    bid.side = roster_.side_bits();
+  if (copy == Copy::current) bid.side = roster_.side_bits();
+  // A founder has seen all others enter, so it too knows which of them have answered.
+  if (copy == Copy::current || (bid.is_final && !MUTANT("founder_forgets_heard_members")))
     bid.heard = roster_.heard_bits();
-  }
   outbox_.add_control(bid);
 }
 

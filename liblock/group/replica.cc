@@ -161,7 +161,9 @@ void Replica::resume(const ViewId& view, const Chosen& chosen) {
   copy_ = Copy::current;
   history_ = chosen.history;
   highest_ = highest();
+  const bool stays_whole = MUTANT("whole_survives_load") && lineage_.position.is_whole();
   lineage_ = chosen.lineage.value_or(lineage_);
+  if (stays_whole) lineage_.position = lineage_.position.whole();
   has_grant_ = has_grant_ && lineage_.is_live;
 }
 
@@ -184,6 +186,9 @@ void Replica::fetch(base::Duration now, TaskId task, const ViewId& view, const M
   // Nothing says whether a state from a view without grants descends from another.
   if (lineage_.legacy_epoch != 0) reported_gap_.reset();
   if (!chosen.lineage) chosen.lineage = Lineage{{}, false, gap_at(view), 0, {}};
+  // A copy whose load has broken off takes any state, even one without the writes that it had.
+  if (chosen.lineage->effective() < lineage_.position && !MUTANT("older_load_unreported"))
+    reported_gap_.reset();
   fetch_ = Fetch{task, {{view, chosen}}};
   downloads_.try_emplace(task, now, config_, outbox_, view, donor);
 }

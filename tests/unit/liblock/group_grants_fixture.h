@@ -22,6 +22,7 @@ class GrantingGroup : public IdealGroup {
   std::set<const Program*> old_libraries;
   std::map<const Program*, CopyStatus> statuses;
   bool holds_claims = false;
+  bool has_table = true;
 
  private:
   using Outcome = GrantVerdict::Outcome;
@@ -34,7 +35,7 @@ class GrantingGroup : public IdealGroup {
   void on_entry(Program& program) override {
     ++copies_.try_emplace(&program, base::CopyId{copies_.size() + 1}).first->second.connection;
     const Outcome record = table.find({}) != nullptr ? Outcome::listed : Outcome::unlisted;
-    program.member.handle(now(), GrantVerdict{{}, record});
+    program.member.handle(now(), GrantVerdict{{}, has_table ? record : Outcome::unknown});
   }
 
   bool serve(Program& program) override {

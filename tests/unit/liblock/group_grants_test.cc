@@ -223,6 +223,25 @@ TEST_CASE_FIXTURE(Keepers, "a view says so when a load has destroyed the newest 
   CHECK(was_warned(a));
 }
 
+TEST_CASE_FIXTURE(Keepers, "a member that loads an older state after a broken load is told so") {
+  leave_a_behind();
+  enter(b, nullptr);
+  Program& donor = add(&b);
+  run();
+  disconnect(b);
+  donor.hangs_at = 200;
+  enter(b, &donor);
+  run();
+  REQUIRE(b.loading);
+  disconnect(donor);
+  run();
+  REQUIRE_FALSE(was_warned(b));
+  enter(a, &b);
+  run();
+  CHECK(b.state == text);
+  CHECK(was_warned(b));
+}
+
 TEST_CASE_FIXTURE(Keepers, "a copy that is set aside under a live grant is not whole") {
   holds_claims = true;
   b.is_busy = true;
@@ -239,6 +258,50 @@ TEST_CASE_FIXTURE(Keepers, "a copy that is set aside under a live grant is not w
   b.send("y");
   run();
   CHECK(b.state == text);
+}
+
+TEST_CASE_FIXTURE(Keepers, "a whole copy that loads an open position is no longer whole") {
+  Program& c = add(&a);
+  run();
+  form_ring({&c}, false);
+  form_ring({&a, &b}, true);
+  run();
+  holds_claims = true;
+  leave_a_behind();
+  holds_claims = false;
+  form_ring({&c}, true);
+  enter(a, &c);
+  run();
+  disconnect(a);
+  c.send("y");
+  run();
+  CHECK(c.state == text);
+}
+
+TEST_CASE_FIXTURE(GrantingGroup, "a slow founder does not need a second answer from a member") {
+  has_table = false;
+  Program& founder = add(nullptr);
+  has_table = true;
+  Program& early = add(&founder);
+  run(50ms);
+  early.is_stopped = true;
+  add(&founder);
+  founder.member.handle(now(), GrantVerdict{{}, GrantVerdict::Outcome::unlisted});
+  founder.send("x");
+  run();
+  CHECK(confirmed(founder) == "x");
+}
+
+TEST_CASE_FIXTURE(GrantingGroup, "a newcomer waits for as long as its daemon has no table") {
+  has_table = false;
+  Program& a = add(nullptr);
+  Program& b = add(&a);
+  run(3 * small_config().timeout);
+  for (Program* one : {&a, &b})
+    one->member.handle(now(), GrantVerdict{{}, GrantVerdict::Outcome::unlisted});
+  a.send("x");
+  run();
+  CHECK(confirmed(b) == "x");
 }
 
 TEST_CASE_FIXTURE(Keepers, "a grant is announced by a safe message") {
