@@ -44,7 +44,10 @@ CHECKERS = {
     "state_merge_ignored": "group EQUAL", "state_replaced_silently": "group SUPERSEDED",
     "state_quorum_ignored": "group CHOICE", "state_resumes_at_once": "group RETURN",
     "members_identified_by_pid": "group END", "member_reads_without_limit": "group BUFFER",
-    "state_donor_not_replaced": "group LIVE",
+    "state_donor_not_replaced": "group LIVE", "first_write_needs_no_grant": "group GRANT",
+    "silent_member_counts_as_heard": "group LOSS", "copies_ended_peer_is_no_gap": "group SILENT",
+    "copies_end_without_proof": "group PROOF", "copies_whole_awaits_own_generation": "group WAITS",
+    "copies_joiners_unlisted": "group KEPT",
     "losses_in_one_step": "STEP",
     "every_epoch_visits_waiters": "STEP", "deliveries_without_budget": "STEP", "close_visits_all_sessions": "STEP",
 }

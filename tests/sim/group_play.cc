@@ -8,6 +8,7 @@
 #include <chrono>
 
 #include "liblock/protocol/codec.h"
+#include "tests/sim/group_churn.h"
 #include "tests/sim/group_old_program.h"
 #include "tests/sim/group_program.h"
 #include "tests/sim/group_trace.h"
@@ -54,9 +55,11 @@ class GroupPlay::Impl {
       [this](GroupProcess& process, std::string_view moment) { reached(process, moment); }};
   base::Random random_{run.options.seed ^ 0x6d656d62657273u};
   Aim aim_{run.options};
-  const std::size_t population_ = 2 + random_.below(7);
-  const bool is_mixed_ = random_.chance(2, 3);  // Otherwise, all programs have a state and rejoin.
-  const bool has_tight_limits_ = random_.chance(1, 3);
+  std::optional<GroupChurn> churn_;
+  const bool is_varied_ = !run.options.has_churn;
+  const std::size_t population_ = 2 + random_.below(is_varied_ ? 7 : 3);
+  const bool is_mixed_ = is_varied_ && random_.chance(2, 3);  // Or all have a state, and rejoin.
+  const bool has_tight_limits_ = is_varied_ && random_.chance(1, 3);
   const std::uint64_t aim_one_in_ = 1 + random_.below(6);
   const bool gives_up_ = random_.chance(1, 4);
   const bool has_stored_states_ = random_.chance(1, 2);
@@ -70,20 +73,25 @@ GroupPlay::Impl::Impl(const RunOptions& options, ProgramHost& host, Coverage& co
     : run{options, host, coverage, traces} {
   if (random_.chance(1, 3))
     run.ranking = random_.chance(1, 2) ? Ranking::constant : Ranking::arbitrary;
-  const std::uint64_t percentile = random_.below(100);
+  const std::uint64_t percentile = is_varied_ ? random_.below(100) : 0;
   run.libraries = percentile < 70   ? Libraries::current
                   : percentile < 85 ? Libraries::old
                                     : Libraries::mixed;
-  run.timeout =
-      random_.between(milliseconds(400), milliseconds(random_.chance(1, 3) ? 3000 : 1000));
-  run.state_bytes_max = random_.chance(1, 4) ? 300 : 4000;
-  if (random_.chance(1, 2)) run.task_faults = random_.below(40);
+  const int timeout_max = !is_varied_ ? 400 : random_.chance(1, 3) ? 3000 : 1000;
+  run.timeout = random_.between(milliseconds(400), milliseconds(timeout_max));
+  run.state_bytes_max = random_.chance(is_varied_ ? 1 : 3, 4) ? 300 : 4000;
+  if (is_varied_ && random_.chance(1, 2)) run.task_faults = random_.below(40);
   if (!options.faultless) run.troubled_until = options.faulty_time;
   host.trace("group", 0,
              "timeout_ms=" + std::to_string(run.timeout.count() / 1'000'000) +
                  " ranking=" + std::to_string(base::value(run.ranking)) +
                  " libraries=" + std::to_string(base::value(run.libraries)));
   repeat(random_.between(milliseconds(30), milliseconds(250)), &Impl::start_program);
+  if (options.has_churn) {
+    if (random_.chance(1, 2)) start_member(draw_place(), {.rejoins = true, .timeout = run.timeout});
+    churn_.emplace(run, processes, random_.fork());
+    return;
+  }
   // The last criteria of the choice matter only in a quiet group.
   repeat(random_.between(milliseconds(10), milliseconds(random_.chance(1, 4) ? 1500 : 60)),
          &Impl::send);
@@ -133,9 +141,10 @@ std::size_t GroupPlay::Impl::draw_place() {
 }
 
 void GroupPlay::Impl::start_program() {
-  if (std::cmp_greater_equal(std::ranges::count_if(processes, &GroupProcess::is_alive),
-                             population_))
-    return;
+  const auto counts = [this](const auto& one) {
+    return one->is_alive() && (is_varied_ || one->has_state());
+  };
+  if (std::cmp_greater_equal(std::ranges::count_if(processes, counts), population_)) return;
   const std::size_t place = draw_place();
   if (!is_mixed_ || random_.chance(3, 4)) return start_member(place, draw_config());
   processes.push_back(
@@ -193,6 +202,7 @@ void GroupPlay::Impl::split() {
 }
 
 void GroupPlay::Impl::reached(GroupProcess& process, std::string_view moment) {
+  if (churn_) return churn_->reached(process, moment);
   const auto delay = [this] {
     return random_.between(Duration(0), microseconds(random_.chance(1, 2) ? 100 : 5000));
   };
@@ -280,8 +290,8 @@ std::optional<std::pair<ProgramIndex, const char*>> GroupPlay::Impl::unrest() co
       return std::pair(member->program, "has a view that does not list the living members");
     if (view.id != first->views.back()->id || member->in_view != first->in_view)
       return std::pair(member->program, "has not received the same as the others");
-    const bool needs_grant =
-        !record_.entries.empty() && member->peer.role != base::MemberRole::stateless;
+    const bool needs_grant = (!record_.entries.empty() || promise.has_keeper()) &&
+                             member->peer.role != base::MemberRole::stateless;
     if (needs_grant && member->grant_of(member->entries.back().key_view) == nullptr)
       return std::pair(member->program, "has no grant");
   }

@@ -70,6 +70,7 @@ void GroupProgram::open_connection() {
                                                                          member_.role(),
                                                                          answer_timeout_,
                                                                          copy_});
+  context_.reached(*this, "group_connect");
 }
 
 // These are the steps of Connection::pump(), with the checkers between them.
@@ -121,6 +122,7 @@ void GroupProgram::send_outgoing() {
 
 void GroupProgram::pass_on(group::StreamEvent event) {
   if (run_.traces) trace("stream: " + trace_text(event, context_.streams));
+  const std::size_t grants = stream_->grants.size();
   context_.streams.received(*stream_, event);
   if (run_.violation) return;
   context_.states.observe(*stream_, event);
@@ -136,6 +138,7 @@ void GroupProgram::pass_on(group::StreamEvent event) {
       context_.reached(*this, "group_merge");
     }
   }
+  if (stream_->grants.size() > grants) context_.reached(*this, "group_has_grant");
   member_.handle(clock(), std::move(event));
   if (!member_.wants_stream()) run_.count("stopped_reading");
 }
@@ -144,7 +147,10 @@ void GroupProgram::mark_moment(const group::Outgoing& message) {
   const group::Control control = *group::decode_control(message.payload);
   if (std::holds_alternative<group::Offer>(control)) context_.reached(*this, "group_offer");
   if (std::holds_alternative<group::Retry>(control)) context_.reached(*this, "group_retry");
-  if (std::holds_alternative<group::Bid>(control)) context_.reached(*this, "group_bid");
+  if (const auto* bid = std::get_if<group::Bid>(&control)) {
+    context_.promise.bids(index(), *bid);
+    context_.reached(*this, "group_bid");
+  }
   if (std::holds_alternative<group::Granted>(control)) context_.reached(*this, "group_granted");
   if (std::holds_alternative<group::Appeal>(control)) run_.count("appeals");
   const auto* chunk = std::get_if<group::Chunk>(&control);

@@ -1,8 +1,7 @@
 #include "tests/sim/group_promise_checker.h"
 
+#include <ranges>
 #include <span>
-
-#include "liblock/group/control.h"
 
 namespace sim {
 
@@ -11,10 +10,17 @@ namespace sim {
 void GroupPromiseChecker::activated(std::uint64_t epoch, std::optional<std::uint64_t> donor) {
   if (cold_starts_.contains(epoch)) return;
   cold_starts_[epoch] = donor ? cold_starts_[*donor] : ColdStart{run_.now(), grants_.size()};
+  // The donor may lack the last commands of its epoch, which only a minority has applied.
+  for (auto& [program, keeper] : keepers_) {
+    if (keeper.listed_until && keeper.listed_in == donor) keeper.listed_until = Duration::max();
+  }
   if (donor) return;
   before_cold_start_ = grants_.size();
-  const auto keeps_writes = [this](const auto& one) { return keeps(one.second); };
-  if (std::ranges::any_of(keepers_, keeps_writes)) run_.count("cold_start_with_keepers");
+  if (has_keeper()) run_.count("cold_start_with_keepers");
+}
+
+bool GroupPromiseChecker::has_keeper() const {
+  return std::ranges::any_of(keepers_, [this](const auto& one) { return keeps(one.second); });
 }
 
 void GroupPromiseChecker::applied(const OrderedCopies& command) {
@@ -23,6 +29,7 @@ void GroupPromiseChecker::applied(const OrderedCopies& command) {
   for (auto& [program, keeper] : keepers_) {
     if (record.lists(keeper.copy)) {
       keeper.listed_until = Duration::max();
+      keeper.listed_in = command.epoch;
     } else if (keeper.listed_until) {
       keeper.listed_until = std::min(*keeper.listed_until, run_.now());
     }
@@ -141,8 +148,14 @@ void GroupPromiseChecker::on_control(const GroupStream& stream, const group::Mes
       return other.first > rank && other.second < beaten;
     };
     if (std::ranges::any_of(ranked, overrules))
-      overruled_ = std::max(overruled_.value_or(0), beaten.generation);
+      overruled_ = std::max(overruled_.value_or(beaten), beaten);
   }
+}
+
+void GroupPromiseChecker::bids(ProgramIndex program, const group::Bid& bid) {
+  group::StatePosition& offered = keepers_.at(program).offered;
+  if (bid.highest < offered) run_.report("KEPT", program, "has forgotten a position that it held");
+  offered = bid.highest;
 }
 
 void GroupPromiseChecker::claims(const GroupStream& stream, const group::GrantClaim& claim) {
@@ -205,15 +218,27 @@ bool GroupPromiseChecker::keeps(const Keeper& keeper) const {
   return !keeper.has_ended && keeper.grant > std::max(keeper.excused_up_to, unprotected_up_to_);
 }
 
-void GroupPromiseChecker::keep(const GroupStream& stream, GrantNumber grant, const Writes& state) {
+// A state that follows this stream has the writes in `state` once it has the entry at `position`.
+void GroupPromiseChecker::keep(const GroupStream& stream, std::size_t position, GrantNumber grant,
+                               const Writes& state) {
   Keeper& keeper = keepers_.at(stream.program);
   const std::size_t known = keeper.stream == nullptr ? 0 : keeper.writes.size();
   keeper.writes.resize(known);
-  for (const MessageIndex write : std::span(state).subspan(known)) {
-    keeper.writes.push_back(write);
-    std::optional<std::uint64_t>& first = writes_[write].generation;
-    first = std::min(first.value_or(UINT64_MAX), grants_[grant - 1].generation);
+  const auto is_this = [&](const GroupStream::Grant& one) { return number_of(one) == grant; };
+  const auto begin = std::find_if(stream.grants.rbegin(), stream.grants.rend(), is_this);
+  std::set<MessageIndex> later;  // These have arrived under the grant.
+  for (std::size_t i = begin->position; i <= position; ++i) {
+    if (stream.entries[i].kind == GroupStream::Entry::Kind::multicast)
+      later.insert(stream.entries[i].message);
   }
+  std::uint64_t messages = later.size();
+  for (const MessageIndex write : std::span(state).subspan(known) | std::views::reverse) {
+    const group::StatePosition here{grants_[grant - 1].generation,
+                                    later.contains(write) ? messages-- : 0};
+    std::optional<group::StatePosition>& first = writes_[write].position;
+    first = std::min(first.value_or(here), here);
+  }
+  keeper.writes.insert(keeper.writes.end(), state.begin() + std::ptrdiff_t(known), state.end());
   keeper.grant = grant;
   keeper.stream = &stream;
 }
@@ -233,7 +258,7 @@ void GroupPromiseChecker::on_view(const GroupStream& stream, std::size_t positio
   }
   if (std::exchange(keeper.loads, 0) > 0) check_load(stream.program, view, state);
   const GroupStream::Grant* grant = stream.grant_of(stream.entries[position].key_view);
-  if (grant != nullptr && !view.transitional) keep(stream, number_of(*grant), state);
+  if (grant != nullptr && !view.transitional) keep(stream, position, number_of(*grant), state);
 }
 
 void GroupPromiseChecker::check_load(ProgramIndex program, const group::View& view,
@@ -284,11 +309,13 @@ void GroupPromiseChecker::on_confirmed(const GroupStream& stream, std::size_t po
   if (grant == 0)
     return run_.report("GRANT", stream.program,
                        "saw " + message_name(entry.message) + " confirmed without a grant");
+  if (!grants_[grant - 1].members.contains(stream.peer.id))
+    run_.report("KEPT", stream.program, "confirms writes under a grant that does not list it");
   if (write.confirmed_under == 0) run_.count("confirmed_under_grant");
   if (write.confirmed_under == 0 || grant < write.confirmed_under) write.confirmed_under = grant;
   const GroupStream::Grant* own = stream.grant_of(entry.key_view);
   if (own != nullptr && own->position <= position) check_continuation(stream.program, grant, state);
-  keep(stream, grant, state);
+  keep(stream, position, grant, state);
 }
 
 void GroupPromiseChecker::check_continuation(ProgramIndex program, GrantNumber grant,
@@ -308,11 +335,30 @@ void GroupPromiseChecker::check_continuation(ProgramIndex program, GrantNumber g
 
 // ---- The whole run ----
 
+// A claimant passes over a grant that it has not received, because nobody can have used that.
+void GroupPromiseChecker::check_announcements() {
+  std::set<ViewId> announced;
+  for (const auto& [stream, listener] : listeners_) {
+    for (const GroupStream::Grant& grant : stream->grants) {
+      if (!grant.transitional) announced.insert(grant.view);
+    }
+  }
+  for (const auto& [stream, listener] : listeners_) {
+    if (stream->peer.role == base::MemberRole::stateless) continue;
+    for (const GroupStream::Entry& entry : stream->entries) {
+      const ViewId& key = entry.key_view;
+      if (key != stream->entries.back().key_view && announced.contains(key) &&
+          stream->grant_of(key) == nullptr)
+        return run_.report("KEPT", stream->program, "has missed the grant for " + view_name(key));
+    }
+  }
+}
+
 void GroupPromiseChecker::finish(bool is_settled) {
   for (const Absence& absence : absences_) {
     const Write& write = writes_.at(absence.write);
     if (!write.is_confirmed) continue;
-    if (absence.overruled >= write.generation) {
+    if (absence.overruled >= write.position) {
       run_.count("write_overruled");
       continue;
     }
@@ -333,6 +379,7 @@ void GroupPromiseChecker::finish(bool is_settled) {
       run_.count("loss_reported");
     }
   }
+  check_announcements();
   for (const auto& [program, keeper] : keepers_) {
     if (is_settled && keeper.must_end && !keeper.has_ended)
       run_.report("PROOF", program, "is still a member, but its daemon says that it has exited");

@@ -10,6 +10,8 @@
 //   PROOF   An entry ends only for a cause that applies to its copy.
 //   WAITS   The side with the last grant is never refused, and no member has to answer twice for a
 //           first grant.
+//   KEPT    Later claims rely on these facts: a grant lists each member that confirms under it and
+//           reaches all that stay connected, and no member forgets its position.
 #pragma once
 
 #include <deque>
@@ -18,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "liblock/group/control.h"
 #include "tests/sim/group_stream_checker.h"
 #include "tests/sim/group_table.h"
 
@@ -37,6 +40,7 @@ class GroupPromiseChecker {
 
   // The stream checker has already recorded the event.
   void observe(const GroupStream& stream, const group::StreamEvent& event);
+  void bids(ProgramIndex program, const group::Bid& bid);
   void claims(const GroupStream& stream, const group::GrantClaim& claim);
 
   // `position` is the event's index among the stream's entries, and `state` is the program's state
@@ -50,6 +54,7 @@ class GroupPromiseChecker {
 
   // Whether the table has listed a copy that is not in the view, at any time from `since` on.
   bool has_missed_copy(const group::View& view, Duration since) const;
+  bool has_keeper() const;
   std::optional<ProgramIndex> owner_of(std::uint64_t copy) const;
   void finish(bool is_settled);
 
@@ -68,6 +73,7 @@ class GroupPromiseChecker {
     bool has_ended = false;
     bool must_end = false;  // Its daemon has lost it, and it does not rejoin.
     std::optional<Duration> listed_until{};
+    std::uint64_t listed_in = 0;  // This is the last epoch whose table has listed the copy.
 
     Writes writes{};  // The program last kept these, under this grant and in this stream.
     GrantNumber grant = 0;
@@ -77,11 +83,12 @@ class GroupPromiseChecker {
 
     GrantNumber checked = 0;  // The state has been compared with what was kept before this grant.
     std::optional<Duration> warned_at{};
+    group::StatePosition offered{};  // This is the highest position of its bids.
   };
   struct Write {
     bool is_confirmed = false;
-    GrantNumber confirmed_under = 0;          // It is 0 under the rules of version 0.10.0.
-    std::optional<std::uint64_t> generation;  // The write was first kept under this one.
+    GrantNumber confirmed_under = 0;               // It is 0 under the rules of version 0.10.0.
+    std::optional<group::StatePosition> position;  // The write was first kept here.
   };
   struct ColdStart {
     Duration at{};
@@ -93,7 +100,7 @@ class GroupPromiseChecker {
     const char* property = "";
     ProgramIndex program = 0;
     MessageIndex write = 0;
-    std::optional<std::uint64_t> overruled;
+    std::optional<group::StatePosition> overruled;
     std::string what;
   };
   struct Continuation {
@@ -122,7 +129,9 @@ class GroupPromiseChecker {
   GrantNumber number_of(const GroupStream::Grant& grant) const;
   GrantNumber grant_for_message(const GroupStream& stream, std::size_t position) const;
   bool keeps(const Keeper& keeper) const;
-  void keep(const GroupStream& stream, GrantNumber grant, const Writes& state);
+  void keep(const GroupStream& stream, std::size_t position, GrantNumber grant,
+            const Writes& state);
+  void check_announcements();
   void check_load(ProgramIndex program, const group::View& view, const Writes& state);
   void check_continuation(ProgramIndex program, GrantNumber grant, const Writes& state);
 
@@ -138,8 +147,7 @@ class GroupPromiseChecker {
   std::map<std::uint64_t, ColdStart> cold_starts_;  // Each epoch's table descends from one.
   GrantNumber before_cold_start_ = 0;
   GrantNumber unprotected_up_to_ = 0;
-  std::optional<std::uint64_t>
-      overruled_;  // This is the highest generation that a rank has beaten.
+  std::optional<group::StatePosition> overruled_;  // This is the highest that a rank has beaten.
   std::set<std::uint64_t> given_up_;
   bool has_member_given_up_ = false;
 

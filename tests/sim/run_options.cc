@@ -614,9 +614,11 @@ RunOptions draw_loads(std::uint64_t seed) {
 RunOptions draw_groups(std::uint64_t seed) {
   base::Random random(seed ^ 0x67726f757073u);
   const Workload basis = random.chance(7, 8) ? Workload::focused : Workload::cluster;
+  const bool has_churn = seed % 4 == 1;
   RunOptions o;
   while (!o.sets || o.nodes > 5 || o.rules || o.limits || o.liars || o.wrong_files || o.faultless ||
-         o.lease_limit > Duration(0) || o.revoke_every > Duration(0)) {
+         o.lease_limit > Duration(0) || o.revoke_every > Duration(0) ||
+         (has_churn && (o.nodes != 3 || o.updates || o.changes()))) {
     o = RunOptions::from_seed(random.u64(), basis);
   }
   o.seed = seed;
@@ -625,6 +627,14 @@ RunOptions draw_groups(std::uint64_t seed) {
   o.barrier_clients = o.many_holders = 0;
   o.traffic = {.good_clocks = o.traffic.good_clocks};
   o.core = false;
+  if (has_churn) {
+    // The group causes all faults itself, so that it gets many grants between them.
+    take_faults_away(o);
+    o.has_churn = true;
+    o.faultless = o.aimed_faults = o.disk_errors = o.sluggish_disks = false;
+    o.faulty_time = milliseconds(7000);
+    return o;
+  }
   // The first grant has to wait for the window of the cold start.
   o.faulty_time += milliseconds(random.chance(1, 3) ? 7000 : 3500);
   if (o.agents == 0 && random.chance(1, 4)) o.agents = 1;

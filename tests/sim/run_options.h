@@ -246,6 +246,9 @@ struct RunOptions {
   Duration ban_every{};
   Duration raise_every{};
 
+  // A few members of a group lose their connections many times a second (group_churn.h).
+  bool has_churn = false;
+
   // There are processes in groups that tell who is there.
   bool processes = false;
   Duration agent_fault_every{};
