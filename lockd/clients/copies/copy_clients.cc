@@ -5,7 +5,7 @@ namespace lockd {
 namespace protocol = liblock::protocol;
 
 const State* CopyClients::table(Instant now) const {
-  return answers_.may_tell(now) && replica_.tokens_reserved() ? replica_.table() : nullptr;
+  return answers_.may_tell(now) ? replica_.table() : nullptr;
 }
 
 void CopyClients::on(Instant now, ConnectionId id, const protocol::GroupEnter& wish) {
@@ -41,16 +41,14 @@ void CopyClients::on(Instant now, ConnectionId id, const protocol::CopyStatus& s
   instances_.request_pause(now, id, status.needs_pause);
 }
 
-// A reservation of tokens that is under way must not look like a lost quorum here.
 void CopyClients::on(Instant now, ConnectionId id, const protocol::CopiesQuery& query) {
-  const State* current = answers_.may_tell(now) ? replica_.table() : nullptr;
-  connections_.send(now, id, queries_.answer(current, connections_.find(id)->wire.peer(), query));
+  connections_.send(now, id,
+                    queries_.answer(table(now), connections_.find(id)->wire.peer(), query));
 }
 
 void CopyClients::on(Instant now, ConnectionId id, const protocol::GiveUpCopies& request) {
-  const State* current = answers_.may_tell(now) ? replica_.table() : nullptr;
   connections_.send(now, id,
-                    queries_.answer(now, current, connections_.find(id)->wire.peer(), request));
+                    queries_.answer(now, table(now), connections_.find(id)->wire.peer(), request));
 }
 
 void CopyClients::advance(Instant now) {
@@ -59,7 +57,7 @@ void CopyClients::advance(Instant now) {
     claims_.remove(id);
   }
   const State* current = table(now);
-  own_.advance(now, current != nullptr);
+  own_.advance(now, current != nullptr && replica_.tokens_reserved());
   claims_.advance(now, current);
 }
 

@@ -108,6 +108,8 @@ void GroupClaims::advance(Instant now, const State* table) {
     told_digest_ = digest;
     tell_listings(*table);
   }
+  // A generation is a fencing token, which a majority must first have reserved.
+  if (!replica_.tokens_reserved()) return;
   std::erase_if(under_way_, [this](const auto& one) {
     if (replica_.is_pending(one.second.command)) return false;
     ready_.insert(ready_.end(), one.second.waiting.begin(), one.second.waiting.end());

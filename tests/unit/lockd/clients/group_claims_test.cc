@@ -36,9 +36,11 @@ struct Rig {
   sim::NoteFiles::Descriptor passed;
   std::uint64_t retries = 0;
 
-  explicit Rig(base::Duration warm_up = 16s, Format format = kNewestFormat)
+  explicit Rig(base::Duration warm_up = 16s, Format format = kNewestFormat,
+               std::optional<std::uint64_t> token_range = std::nullopt)
       : cluster(3, false, format) {
-    cluster.configure = [this](std::size_t node, ReplicaConfig& config) {
+    cluster.configure = [this, token_range](std::size_t node, ReplicaConfig& config) {
+      config.token_range = token_range.value_or(config.token_range);
       config.boot_id = files[node]->boot;
       config.machine_id = node + 1;
     };
@@ -187,6 +189,23 @@ TEST_CASE_FIXTURE(Pair, "a claim waits for a table, and is then out of date") {
   cluster.pass(1s);
   CHECK(answer(b).value().outcome == Outcome::postponed);
   CHECK(ask(b, claim(b, Purpose::renew, whole())).generation > generation);
+}
+
+TEST_CASE("a slow disk delays a grant, but not the entry of a member") {
+  constexpr std::uint64_t kTokens = 64;
+  Rig rig(16s, kNewestFormat, kTokens);
+  const Member a = rig.enter(0, {1, 1, true});
+  rig.cluster.disks_write = false;
+  std::uint64_t grants = 0;
+  do {
+    REQUIRE(++grants <= 2 * kTokens);
+    a.client->send(rig.claim(a, Purpose::create));
+  } while (Rig::answer(a));
+  CHECK(rig.enter(0, {2, 1, true}).client->next<base::GrantVerdict>().value().outcome ==
+        Outcome::listed);
+  rig.cluster.disks_write = true;
+  rig.cluster.settle();
+  CHECK(Rig::answer(a).value().outcome == Outcome::granted);
 }
 
 TEST_CASE_FIXTURE(Pair, "a refusal names the missing copies, and a claim can give them up") {
