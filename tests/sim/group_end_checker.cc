@@ -43,8 +43,11 @@ void GroupEndChecker::observe(const group::StreamEvent& event, std::size_t held_
   has_donor_failed_ = is_donor_full_ = false;
   if (const auto* view = std::get_if<group::ViewPtr>(&event)) view_ = *view;
   const auto* verdict = std::get_if<group::GrantVerdict>(&event);
-  if (verdict != nullptr && verdict->outcome == group::GrantVerdict::Outcome::refused)
-    is_copy_missing_ = promise_.has_missed_copy(*view_, claimed_at_.at(verdict->view));
+  if (verdict != nullptr && verdict->outcome == group::GrantVerdict::Outcome::refused) {
+    // A stopped copy cannot say which writes it has, so it counts as missing.
+    const Duration since = claimed_at_.at(verdict->view);
+    is_copy_missing_ = promise_.has_missed_copy(*view_, since) || run_.stopped_until >= since;
+  }
   const auto* message = std::get_if<group::Message>(&event);
   if (message == nullptr || !message->control) return;
   const group::Control control = *group::decode_control(message->payload);

@@ -30,6 +30,7 @@ void GroupProcess::stop(Duration until) {
   trace("is stopped");
   stall(until);
   stopped_until_ = until;
+  run_.stopped_until = std::max(run_.stopped_until, until);
   wake_at(until);
 }
 

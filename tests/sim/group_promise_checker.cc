@@ -139,7 +139,7 @@ void GroupPromiseChecker::on_control(const GroupStream& stream, const group::Mes
   const group::StatePosition position = bid->lineage.effective();
   if (bid->view == stream.entries.back().key_view && !message.transitional &&
       bid->highest == group::StatePosition{} && position == group::StatePosition{})
-    listener.heard.insert(message.sender);
+    listener.heard.emplace(message.sender, run_.now());
   if (bid->copy == group::Copy::none) return;
   auto& ranked = listener.ranked[bid->view];
   if (bid->rank) ranked.emplace_back(*bid->rank, position);
@@ -170,7 +170,10 @@ void GroupPromiseChecker::claims(const GroupStream& stream, const group::GrantCl
       facts.stayed_with = keeper.grant;
     facts.has_heard_all =
         std::ranges::all_of(stream.views.back()->members, [&](const group::Peer& peer) {
-          return peer.role == base::MemberRole::stateless || listener.heard.contains(peer.id);
+          // The claim may be older than an answer that has arrived in the same turn.
+          const auto answer = listener.heard.find(peer.id);
+          return peer.role == base::MemberRole::stateless ||
+                 (answer != listener.heard.end() && answer->second < run_.now());
         });
   }
   // A verdict can answer any of the claims for its view.

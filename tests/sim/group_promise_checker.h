@@ -117,7 +117,7 @@ class GroupPromiseChecker {
   };
   struct Listener {
     std::map<ViewId, std::vector<std::pair<std::uint64_t, group::StatePosition>>> ranked;
-    std::set<MemberId> heard;  // These have answered, and have stayed on this member's side.
+    std::map<MemberId, Duration> heard;  // These have answered, and stayed on this member's side.
     std::map<ViewId, Claim> claims;
   };
 

@@ -44,6 +44,7 @@ struct GroupRun {
   std::uint64_t task_faults = 0;  // This many of 100 saves, loads and rankings fail or hang.
 
   Duration troubled_until{};   // Until then, the cluster or some program could fail to answer.
+  Duration stopped_until{};    // Until then, some program is stopped.
   bool has_old_state = false;  // A program with a state and an old library has started.
   std::optional<MessageIndex> final_write{};
   std::optional<Violation> violation{};
