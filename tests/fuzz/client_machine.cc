@@ -186,7 +186,7 @@ void of_groups(fuzz::Input input) {
         base::ByteWriter(frame).bytes32(content);
         machine.handle_bytes(frame);
         member.handle_bytes(frame);
-        while (member.poll_event()) member.send({});
+        while (member.poll_event()) member.send(liblock::group::Outgoing{});
         break;
       }
       case 4:
