@@ -16,6 +16,7 @@ bool Download::on_chunk(base::Duration now, const Chunk& chunk, base::Buffer mes
   if (chunk.offset != received_ || bytes() + size > config_.window_bytes) return false;
   received_ += size;
   heard_at_ = now;
+  if (size > 0) grown_at_ = now;
   is_complete_ = chunk.is_last;
   if (is_discarding_) {
     consume(now, size);

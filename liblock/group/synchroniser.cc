@@ -65,7 +65,7 @@ bool Synchroniser::on_control(base::Duration now, Message message) {
     donor_.on_credit(now, sender, *credit);
   } else if (const auto* abort = std::get_if<Abort>(&*control)) {
     donor_.drop(now, sender, abort->view);
-    if (is_fetching(abort->view, sender)) on_abort(*abort);
+    if (is_fetching(abort->view, sender)) on_abort(now, *abort);
   } else if (message.direct) {
     return false;  // The remaining kinds must reach all members.
   } else if (view_ != nullptr) {
@@ -153,11 +153,12 @@ void Synchroniser::on_granted(const Granted& granted, Message message) {
   held_.push(view_);
 }
 
-void Synchroniser::on_abort(const Abort& abort) {
+void Synchroniser::on_abort(base::Duration now, const Abort& abort) {
   if (abort.why == Abort::Why::too_slow) return retry_or_fail(Error::too_slow);
   if (abort.why == Abort::Why::save_failed) return retry_or_fail(Error::save_failed);
   // A donor with a shorter time-out gives up first on a program that does not read.
-  retry_or_fail(replica_.awaits_program() ? Error::load_timed_out : Error::no_answer);
+  const bool is_stuck = now - replica_.fetching()->grown_at() >= config_.keep_alive();
+  retry_or_fail(is_stuck && replica_.awaits_program() ? Error::load_timed_out : Error::no_answer);
 }
 
 Contest* Synchroniser::open_contest_at(const ViewId& view) {

@@ -62,7 +62,7 @@ class Synchroniser {
   void on_retry(const Message& message, bool is_appeal);
   void on_granted(const Granted& granted, Message message);
   View repeated_view() const;
-  void on_abort(const Abort& abort);
+  void on_abort(base::Duration now, const Abort& abort);
   Choice* choice_at(const ViewId& view);
   Contest* open_contest_at(const ViewId& view);
   bool is_fetching(const ViewId& view, const MemberId& donor) const;
