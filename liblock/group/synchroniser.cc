@@ -292,6 +292,12 @@ void Synchroniser::note_missing_state(base::Duration now) {
   if (!stateless_since_) stateless_since_ = now;
 }
 
+void Synchroniser::ask_again(const MemberId& donor, const Replica::Chosen& chosen) {
+  replica_.set_aside(donor, chosen);
+  stateless_since_.reset();
+  needs_retry_ = true;
+}
+
 void Synchroniser::follow(base::Duration now, const Contest& contest) {
   if (!contest.winner()) return note_missing_state(now);
   const Contest::Winner& winner = *contest.winner();
@@ -304,16 +310,20 @@ void Synchroniser::follow(base::Duration now, const Contest& contest) {
                   !MUTANT("lower_position_is_loaded") &&
                   (claimant_.is_listed() || !MUTANT("positions_need_record"));
   if (needs_appeal_) {
-    replica_.set_aside(winner.donor, chosen);
-    stateless_since_.reset();
-    needs_retry_ = true;
-    return;
+    // The donor's program may be unable to load anything until its save has ended.
+    if (!MUTANT("appeal_leaves_donor_saving"))
+      outbox_.add_control(Abort{contest.view().id}, {winner.donor});
+    return ask_again(winner.donor, chosen);
   }
   follow(now, contest.view().id, winner.donor, winner.joiners, chosen);
   if (contest.has_lost_donor() && is_fetching(contest.view().id, winner.donor)) retry();
 }
 
 void Synchroniser::follow(base::Duration now, const Choice& choice) {
+  // The sides still differ if the only member that had offered a state has left.
+  const bool has_state = replica_.copy() == Copy::current || replica_.fetching() != nullptr;
+  if (!choice.winner() && has_state && choice.is_merge() && !MUTANT("state_merge_without_winner"))
+    return ask_again({}, {});
   if (!choice.winner()) return note_missing_state(now);
   const Choice::Winner& winner = *choice.winner();
   follow(now, choice.view().id, winner.donor, winner.joiners, {winner.history});

@@ -87,6 +87,7 @@ class Synchroniser {
   void follow(base::Duration now, const ViewId& view, const MemberId& donor,
               const std::vector<MemberId>& joiners, const Replica::Chosen& chosen);
   void note_missing_state(base::Duration now);
+  void ask_again(const MemberId& donor, const Replica::Chosen& chosen);
   bool is_program_behind() const { return events_.bytes() >= config_.unread_bytes; }
   bool awaits_rejoiners() const { return replica_.history().is_tentative && quorate_since_; }
   void ask_to_resume(base::Duration now);

@@ -603,6 +603,9 @@ constexpr Mutant kMutants[] = {
 // Not found by 6,000 random seeds, or not yet tried that long: their rules are tested by the unit
 // tests alone.
 constexpr Mutant kRareMutants[] = {
+    {"appeal_leaves_donor_saving", "a member appeals without ending its donor's save", "groups"},
+    {"state_merge_without_winner", "the sides of a merge keep their states if none has won",
+     "groups"},
     {"founder_forgets_heard_members", "a founder needs new answers from all members", "groups"},
     {"loser_is_whole", "a copy that is set aside counts as whole while its grant continues",
      "groups"},

@@ -322,6 +322,17 @@ TEST_CASE_FIXTURE(Keepers, "a state with a position creates a record after a col
   CHECK(a.state == text + "x");
 }
 
+TEST_CASE_FIXTURE(Keepers, "a donor that is overruled by an appeal stops saving at once") {
+  leave_a_behind();
+  enter(a, nullptr);
+  enter(b, &a);
+  b.is_stopped = true;
+  while (a.all<Save>().empty()) run(50ms);
+  b.is_stopped = false;
+  run(100ms);
+  CHECK(a.state == text + "x");
+}
+
 TEST_CASE_FIXTURE(Keepers, "a member that answers too late does not load a lower position") {
   leave_a_behind();
   SUBCASE("the table has a record") {}

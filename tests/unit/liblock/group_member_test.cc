@@ -222,6 +222,25 @@ TEST_CASE_FIXTURE(Pair, "a merge that breaks up before the choice gives the old 
   CHECK(a.state == text + "b");
 }
 
+TEST_CASE_FIXTURE(Pair, "the sides of a merge choose again if the only offer has left") {
+  Program& c = add(&a);
+  run();
+  form_ring({&a}, false);
+  form_ring({&b, &c}, true);
+  a.send("a");
+  b.send("b");
+  run();
+  form_ring({&a, &b, &c}, true);
+  const Message decide{b.peer.id, false, false, false, true, encode_control(Decide{b.view->id})};
+  a.is_stopped = b.is_stopped = true;
+  run(100ms);
+  disconnect(c);
+  for (Program* one : {&a, &b}) one->member.handle(now(), decide);
+  a.is_stopped = b.is_stopped = false;
+  run();
+  CHECK(a.state == b.state);
+}
+
 TEST_CASE_FIXTURE(Pair, "a loser falls back on its old state only if it has not begun to load") {
   diverge();
   SUBCASE("it has not begun") {
