@@ -458,3 +458,14 @@ def test_members_of_the_last_release_share_a_group_and_grants_return_after_them(
     stores.await_states(3, **{new.name: "complete"})
     cluster.stop(1 if new is a else 2)
     assert str(new.process.pid) in refusal_of_newcomer(stores, 3)
+
+
+def test_a_program_of_the_last_release_gets_grants_from_the_current_library(cluster, stores):
+    options = {"version": h.released("734578d", "python"), "variables": {"RINGLOCK_LIBRARY": f"{h.BUILD}/liblock/liblock.so.0"}}
+    a, = stores.found(1, **options)
+    b = stores.enter(2, "b", **options)
+    stores.await_states(3, a="complete", b="complete")
+    restart(cluster, 1)
+    a.first("disconnected")
+    b.commit("second")
+    assert stores.common_log(a, b) == ["first", "second"]

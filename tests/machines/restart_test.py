@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import shutil
 
 import pytest
 
@@ -80,6 +81,19 @@ def test_nodes_that_are_upgraded_in_the_same_second_lose_no_lock(lab, lease_ms):
         assert on_all_at_once(lab, "lockd-restart --if-replaced") == []
         assert [machine.main_pid() for machine in machines] == pids
         assert on_all_at_once(lab, install_command("newer")) == [3, 3, 3]
+
+
+def test_an_upgrade_restarts_the_daemons_under_a_replicated_store(lab):
+    machines = observed_cluster(lab, 3)
+    shutil.copy(f"{h.ROOT}/examples/replicated_store/store.py", lab.share)
+    store = "python3 /share/store.py"
+    copies = [machine.spawn(store) for machine in machines[:2]]
+    for copy in copies:
+        await_line(copy, "keeping a copy")
+    assert machines[2].do(f"{store} colour=red").split() == ["confirmed"]
+    assert on_all_at_once(lab, install_command("newer")) == [3, 3, 3]
+    assert machines[2].do(f"{store} size=10 colour").split() == ["confirmed", "red"]
+    assert [copy.poll() for copy in copies] == [None, None]
 
 
 def test_the_only_node_waits_for_its_locks_if_it_cannot_save_them(lab):

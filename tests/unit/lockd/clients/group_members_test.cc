@@ -419,6 +419,17 @@ TEST_CASE_FIXTURE(Trio, "a slow reader pauses the program's messages but not con
   }
 }
 
+TEST_CASE_FIXTURE(Trio, "a slow reader does not pause the control messages of an older library") {
+  Client& old = instance(0);
+  old.send(protocol::GroupEnter{1, kStore, 1, "old", MemberRole::joiner, false, {}});
+  c.client.reads = false;
+  REQUIRE(a.connection.send({false, false, {c.id()}, base::Buffer(GroupFlow::kBehindBytes)}));
+  skip_events();
+  old.send(protocol::GroupSend{true, true, {}, buffer_of("offer")});
+  old.send(protocol::GroupSend{true, false, {}, buffer_of("write")});
+  CHECK(b.events() == "offer");
+}
+
 // ---- Limits and bad input ----
 
 TEST_CASE_FIXTURE(Rig, "many members share large messages and are listed across pages") {
