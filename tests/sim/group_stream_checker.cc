@@ -180,13 +180,21 @@ void GroupStreamChecker::check_quorum(const GroupStream& stream, const group::Vi
       report("has no quorum in a majority in ");
   }
   if (!view.quorate || view.transitional) return;
+  if (epochs_.contains(ring.id)) {
+    if (epochs_.at(ring.id) != view.epoch) report("has a second epoch for the ring of ");
+    return;
+  }
   // Only a daemon that was in both rings can order them, since the disks may have missed the first.
   for (const auto& [id, epoch] : epochs_) {
     const bool overlap =
         std::ranges::find_first_of(ring.members, rings_.at(id).members) != ring.members.end();
     // An epoch has room for 32 bits of the sequence. Beyond that, the ids of the views break ties.
     const bool is_tie = epoch == view.epoch && std::min(id, ring.id).sequence >= UINT32_MAX;
-    if (overlap && !is_tie && (id <=> ring.id) != (epoch <=> view.epoch))
+    // A restarted daemon passes epochs on only once it knows of a member. After a crash, a ring
+    // whose first view appears after that of a later one can therefore have the higher epoch.
+    const bool was_unseen =
+        id > ring.id && (run_.options.crash_every > Duration(0) || run_.options.has_churn);
+    if (overlap && !is_tie && !was_unseen && (id <=> ring.id) != (epoch <=> view.epoch))
       report("has an epoch out of order in ");
   }
   epochs_.emplace(ring.id, view.epoch);
