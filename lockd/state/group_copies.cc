@@ -38,27 +38,27 @@ void entry_fields(auto& io, auto& entry) {
   io("is_running", entry.is_running);
 }
 
-std::uint64_t hash_of(const GroupKey& group, std::initializer_list<std::uint64_t> fields) {
+std::uint64_t copy_hash(const GroupKey& group, std::initializer_list<std::uint64_t> fields) {
   std::uint64_t hash = dlm::hash_bytes(fields.size(), group.bytes);
   for (const std::uint64_t field : fields) hash = dlm::mix(hash, field);
   return hash;
 }
 
-std::uint64_t hash_of(const GroupKey& group, const GroupRecord& record) {
+std::uint64_t copy_hash(const GroupKey& group, const GroupRecord& record) {
   const base::RingId& ring = record.view.configuration;
-  return hash_of(
+  return copy_hash(
       group, {record.generation, ring.sequence, base::value(ring.representative), ring.nonce,
               record.view.number, record.view.retry, record.base.generation, record.base.messages,
               record.is_gap, base::value(record.owner.first), record.owner.second, record.ended});
 }
 
-std::uint64_t hash_of(const GroupKey& group, const CopyEntry& entry) {
+std::uint64_t copy_hash(const GroupKey& group, const CopyEntry& entry) {
   const base::Processor& node = entry.member.node;
   return dlm::hash_bytes(
-      hash_of(group, {entry.id.number, entry.id.connection, entry.id.rejoins,
-                      base::value(node.node), base::value(node.incarnation), entry.member.number,
-                      entry.pid, entry.generation, entry.saw_view, entry.complete_in,
-                      entry.host.machine, entry.host.boot, entry.is_running}),
+      copy_hash(group, {entry.id.number, entry.id.connection, entry.id.rejoins,
+                        base::value(node.node), base::value(node.incarnation), entry.member.number,
+                        entry.pid, entry.generation, entry.saw_view, entry.complete_in,
+                        entry.host.machine, entry.host.boot, entry.is_running}),
       base::bytes_of(entry.name));
 }
 
@@ -216,13 +216,13 @@ void GroupCopies::grant(const ClaimGroup& claim, const ClaimJudgement& judgement
       continue;
     const auto [listed, is_new_entry] = record.entries.try_emplace(number);
     CopyEntry& entry = listed->second;
-    if (!is_new_entry) digest_ -= hash_of(group, entry);
+    if (!is_new_entry) digest_ -= copy_hash(group, entry);
     move_entry(entry, copy->id, copy->member);
     entry.pid = copy->pid;
     entry.name = copy->name;
     entry.generation = record.generation;
     entry.saw_view = true;
-    digest_ += hash_of(group, entry);
+    digest_ += copy_hash(group, entry);
   }
 
   std::vector<std::pair<std::uint64_t, std::uint64_t>> absent;
@@ -230,9 +230,9 @@ void GroupCopies::grant(const ClaimGroup& claim, const ClaimJudgement& judgement
     if (entry.generation == record.generation) continue;
     absent.emplace_back(entry.generation, number);
     if (!entry.saw_view) continue;
-    digest_ -= hash_of(group, entry);
+    digest_ -= copy_hash(group, entry);
     entry.saw_view = false;
-    digest_ += hash_of(group, entry);
+    digest_ += copy_hash(group, entry);
   }
   const std::size_t kept = MUTANT("copies_claim_drops_absent") ? 0 : kAbsentMax;
   if (absent.size() > kept) {
@@ -254,12 +254,12 @@ void GroupCopies::update(const UpdateCopies& command) {
     if (listed == record.entries.end() || update.id.connection < listed->second.id.connection)
       continue;
     CopyEntry& entry = listed->second;
-    digest_ -= hash_of(group, entry);
+    digest_ -= copy_hash(group, entry);
     move_entry(entry, update.id, update.member);
     entry.complete_in = update.complete_in;
     entry.host = {update.machine, update.boot};
     entry.is_running = update.is_running;
-    digest_ += hash_of(group, entry);
+    digest_ += copy_hash(group, entry);
   }
   const auto hits = [](const UpdateCopies::End& end, std::uint64_t generation) {
     return end.generation == 0 || end.generation == generation;
@@ -283,18 +283,18 @@ void GroupCopies::update(const UpdateCopies& command) {
 void GroupCopies::end_entry(const GroupKey& group, GroupRecord& record, std::uint64_t copy) {
   const auto entry = record.entries.extract(copy);
   record.ended = std::max(record.ended, entry.mapped().generation);
-  digest_ -= hash_of(group, entry.mapped());
+  digest_ -= copy_hash(group, entry.mapped());
 }
 
 void GroupCopies::uncount(const GroupKey& group, const GroupRecord& record) {
-  digest_ -= hash_of(group, record);
+  digest_ -= copy_hash(group, record);
   entries_ -= record.entries.size();
   if ((entries_by_owner_[record.owner] -= record.entries.size()) == 0)
     entries_by_owner_.erase(record.owner);
 }
 
 void GroupCopies::count(const GroupKey& group, const GroupRecord& record) {
-  digest_ += hash_of(group, record);
+  digest_ += copy_hash(group, record);
   entries_ += record.entries.size();
   entries_by_owner_[record.owner] += record.entries.size();
 }
@@ -328,7 +328,7 @@ GroupCopies GroupCopies::deserialize(base::ByteReader& in) {
       if (entry.id.number <= std::exchange(previous, entry.id.number) ||
           entry.generation > record.generation)
         io.bytes().fail();
-      copies.digest_ += hash_of(group, entry);
+      copies.digest_ += copy_hash(group, entry);
       record.entries.emplace_hint(record.entries.end(), previous, std::move(entry));
     }
     const bool is_in_order = copies.records_.empty() || copies.records_.rbegin()->first < group;

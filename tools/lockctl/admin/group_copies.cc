@@ -76,7 +76,8 @@ base::Result<CopyList, Failure> try_listing(const GroupsOptions& options,
                  "; see \"lockctl groups\""});
 }
 
-AdminReport report_of(const std::vector<ListedCopy>& wanted, const std::vector<ListedCopy>& now) {
+AdminReport report_on_give_up(const std::vector<ListedCopy>& wanted,
+                              const std::vector<ListedCopy>& now) {
   AdminReport report{false, {}, {{"given_up", Json::array()}}};
   for (const ListedCopy& one : wanted) {
     if (std::ranges::find(now, one.copy, &ListedCopy::copy) != now.end()) {
@@ -127,7 +128,7 @@ AdminResult give_up_copies(Query& query, const GiveUpOptions& options) {
   const Polling polling(options.wait);
   do {
     const auto now = query.copies(options.group);
-    if (now && std::ranges::none_of(*now, remains)) return report_of(*wanted, *now);
+    if (now && std::ranges::none_of(*now, remains)) return report_on_give_up(*wanted, *now);
     if (!now && now.error().error != LOCK_ERROR_NOT_QUORATE) return base::error(now.error());
   } while (polling.pause());
   return base::error(Failure{kBusy,
