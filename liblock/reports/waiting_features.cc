@@ -71,6 +71,7 @@ constexpr Improvement kImprovements[] = {
     {base::feature::cold_fencing, "fix", "A repair after a cold start waits for the old holders."},
     {base::feature::instance_fencing, "fix", "Fencing one instance of an agent covers no other."},
     {base::feature::machines, "fix", "Fencing covers one machine, and daemons vouch for holders."},
+    {base::feature::group_grants, "fix", "A group never loses a confirmed write silently."},
 };
 
 struct UpdateState {

@@ -157,13 +157,13 @@ def test_a_rule_comes_while_a_program_works(site):
 # The responses that can contain a hidden name or its holder's command line, each with a command that asks for it.
 LISTED = {"ListPage": "ls", "LocksPage": "show pay/lock", "DeadlockAnswer": "deadlocks", "LockspacesPage": "ls --lockspaces",
           "BarriersPage": "ls --barriers", "EvsProcesses": "evs groups", "Retention": "failures",
-          "RetainedLocks": "failures show {failure}"}
+          "RetainedLocks": "failures show {failure}", "Copies": "groups"}
 WATCHED = {"LockWatched": "granted", "DeadlockWatched": "deadlock", "SessionWatched": "session", "LockspaceWatched": "lockspace"}
 TESTED_AS_BYTES = {"Deadlock", "EvsGroups", "Ranges", "ShowPage"}
 
 # These concern only the client's own requests, or the barriers, groups and lockspaces that it was allowed to join.
 OWN = """Reply Blocks HoldSettled Lent LockspaceState BarrierOutcome HttpAnswer Revoked LeaseGranted EvsDelivery EvsView GroupView
-    GroupChange GroupDelivery GroupReceipt"""
+    GroupChange GroupDelivery GroupReceipt GrantVerdict"""
 FOR_ADMINISTRATORS = "ChangeAnswer AdminAnswer"
 
 # These name no lock, barrier, group or lockspace, and have no command line. Rules has only the patterns of the rules.
@@ -173,6 +173,9 @@ NAMELESS = """Welcome Refused State Lost Margin Status Members RingStatus RingLo
     OldClients"""
 
 EVS_GROUPS_QUERY, DEADLOCK, EVS_GROUPS, RANGES_QUERY, RANGES, SHOWN = 41, 83, 101, 150, 194, 71
+KEEPER = """import ringlock
+with ringlock.member("pay/store", "keeper", save=print, load=print):
+    input()"""
 VICTIM = """import ctypes, sys
 library, client, grant = ctypes.CDLL(sys.argv[1]), ctypes.c_void_p(), (ctypes.c_uint64 * 2)()
 assert library.lock_connect(None, ctypes.byref(client)) == 0
@@ -282,7 +285,9 @@ def test_no_list_event_page_or_file_reveals_a_hidden_name_or_the_command_of_its_
     hiding.start_lockctl("barrier", "pay/barrier", "--parties", "2")
     hiding.start_lockctl("evs", "join", "pay/group", "--views")
     hiding.start_lockctl("evs", "join", "pay/silent")
-    wait_until(lambda: hiding.may(BOB, 1, "evs", "groups").count("pay/") == 2, "both groups have members")
+    hiding.background("env", f"LOCKD_SOCKET={hiding.socket(1)}", f"PYTHONPATH={h.ROOT}/liblock/python",
+                      f"RINGLOCK_LIBRARY={h.BUILD}/liblock/liblock.so.0", sys.executable, "-B", "-c", KEEPER)
+    wait_until(lambda: hiding.may(BOB, 1, "evs", "groups").count("pay/") == 3, "all groups have members")
 
     def printed(user, command):
         ended = hiding.ask_as(user, 1, "--json", *command.format(failure=failures["pay/retained"]).split())
