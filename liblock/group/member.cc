@@ -119,7 +119,10 @@ void Member::Impl::advance(base::Duration now) {
     }
   }
   drop_obsolete_tasks();
-  load_due_at = replica.awaits_program() ? std::optional(load_due_at.value_or(now)) : std::nullopt;
+  // A program cannot load while its save waits for a joiner. That save has its own time-out.
+  const bool is_load_due =
+      replica.awaits_program() && (!donor.is_saving() || MUTANT("load_times_out_during_save"));
+  load_due_at = is_load_due ? std::optional(load_due_at.value_or(now)) : std::nullopt;
   update_status(now);
   const bool has_timeouts = (self && holds_messages()) || claimant.is_busy() || donor.is_busy() ||
                             backlog.is_growing() || load_due_at || ranking_since;

@@ -603,6 +603,8 @@ constexpr Mutant kMutants[] = {
 // Not found by 6,000 random seeds, or not yet tried that long: their rules are tested by the unit
 // tests alone.
 constexpr Mutant kRareMutants[] = {
+    {"pause_delays_departure", "a pause hides the end of a member with a state", "groups"},
+    {"load_times_out_during_save", "a stopped joiner ends a donor that must load", "groups"},
     {"appeal_leaves_donor_saving", "a member appeals without ending its donor's save", "groups"},
     {"state_merge_without_winner", "the sides of a merge keep their states if none has won",
      "groups"},

@@ -134,6 +134,7 @@ std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,
   if (!processes_.is_numbered()) return protocol::EvsDenial::too_old;
   if (instance.has_entered) return protocol::EvsDenial::too_many;
   instance.wants_details = wish.detailed;
+  instance.has_state = wish.role != base::MemberRole::stateless;
   return admit(connection, {receiver(connection), instance.uid, std::nullopt, true},
                {{wish.group, wish.pid}, wish.name, "", wish.role, wish.copy});
 }
@@ -377,6 +378,9 @@ bool Instances::is_paused(ConnectionId connection) {
   const Waiting& waiting = instance.waiting.front();
   // A state transfer has its own flow control, and the slow reader may be waiting for it.
   if (waiting.control && !MUTANT("pause_holds_control_messages")) return false;
+  // The reader may also be waiting for this member's state, until it sees the member leave.
+  const bool has_gone = instance.is_member && (instance.closed || instance.entered.empty());
+  if (has_gone && instance.has_state && !MUTANT("pause_delays_departure")) return false;
   if (instance.paused_in == pause_changes_ && now_.boot < instance.paused_until) return true;
   instance.paused_in = pause_changes_;
   evs::GroupMessage first;

@@ -222,6 +222,7 @@ class Instances {
     bool is_privileged = false;
     bool has_entered = false;  // It has entered a group at some time.
     bool is_member = false;    // It did so with GroupEnter.
+    bool has_state = false;
     bool wants_details = false;
     MemoryBudget::Charge unsent;
     std::uint64_t given = 0;  // All that it ever sent, as evs_cost() counts.

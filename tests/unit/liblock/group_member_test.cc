@@ -241,6 +241,22 @@ TEST_CASE_FIXTURE(Pair, "the sides of a merge choose again if the only offer has
   CHECK(a.state == b.state);
 }
 
+TEST_CASE_FIXTURE(Pair, "a load does not time out while the program is still in a save") {
+  diverge();
+  a.hangs_at = 10;
+  Program& joiner = add(&a);
+  run(100ms);
+  REQUIRE(a.saving);
+  joiner.is_stopped = true;
+  Programs all = with(a);
+  all.push_back(&b);
+  form_ring(all, true);
+  run(3 * kTimeout / 2);
+  a.hangs_at = SIZE_MAX;
+  run(3 * kTimeout);
+  CHECK(a.state == text + "b");
+}
+
 TEST_CASE_FIXTURE(Pair, "a loser falls back on its old state only if it has not begun to load") {
   diverge();
   SUBCASE("it has not begun") {

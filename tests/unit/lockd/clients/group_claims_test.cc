@@ -455,11 +455,17 @@ TEST_CASE_FIXTURE(Pair, "a requested pause lasts a second, and only control mess
   b.client->send(base::CopyStatus{generation, true});
   send("w", false);
   send("c", true);
-  a.client->send(protocol::EvsExit{2, kStore});
-  cluster.pass(800ms);
+  cluster.pass(700ms);
   CHECK(received() == "c");
-  cluster.pass(400ms);
-  CHECK(received() == "w.");
+  SUBCASE("the sender stays") {
+    cluster.pass(500ms);
+    CHECK(received() == "w");
+  }
+  SUBCASE("it leaves, which the reader must see at once") {
+    a.client->send(protocol::EvsExit{2, kStore});
+    cluster.pass(150ms);
+    CHECK(received() == "w.");
+  }
 }
 
 // ---- Words ----
