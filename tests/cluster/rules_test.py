@@ -329,6 +329,8 @@ def test_no_list_event_page_or_file_reveals_a_hidden_name_or_the_command_of_its_
 
     # The daemon writes its log to standard error, which the harness keeps.
     assert os.stat(hiding.state(1)).st_mode & 0o077 == 0
+    copies, = Path(hiding.folder).glob("1.sock.copies.*")
+    assert copies.stat().st_mode & 0o077 == 0
     for path in Path(hiding.folder).rglob("*"):
-        if path.is_file() and path.suffix != ".log" and Path(hiding.state(1)) not in path.parents:
+        if path.is_file() and path.suffix != ".log" and not {Path(hiding.state(1)), copies} & {*path.parents}:
             assert not reveals(path.read_text(errors="replace")), path
