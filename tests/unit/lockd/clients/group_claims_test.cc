@@ -455,10 +455,10 @@ TEST_CASE_FIXTURE(Pair, "a requested pause lasts a second, and only control mess
   b.client->send(base::CopyStatus{generation, true});
   send("w", false);
   send("c", true);
-  cluster.pass(700ms);
+  cluster.pass(800ms);
   CHECK(received() == "c");
   SUBCASE("the sender stays") {
-    cluster.pass(500ms);
+    cluster.pass(400ms);
     CHECK(received() == "w");
   }
   SUBCASE("it leaves, which the reader must see at once") {
