@@ -5,6 +5,7 @@ import contextlib
 import ctypes
 import json
 import os
+import pathlib
 import re
 import shutil
 import socket
@@ -13,6 +14,7 @@ import subprocess
 import pytest
 
 import harness as h
+from cluster_api import Caller, Servers, exported
 from fence_files import STALE, WRITE, enter_ranges
 from harness import TODAY, check, wait_until
 from judged_load import Load
@@ -22,7 +24,7 @@ SAMPLES = os.path.join(h.BUILD, "tests", "cluster", "released")
 # The last fencing token of each stored cluster.
 LAST_TOKEN = {"08ab684": 4294967302, "392f7d5": 3145730, "6117cbc": 3145730, "e05dc84": 3145730, "7cd6cbb": 3145730,
               "04d7fec": 3145730, "1a31d6f": 3145731, "2c4ce5e": 3145731, "129948a": 3145731, "f254080": 3145731,
-              "c52185b": 3145731, "889f911": 2251799817879555}
+              "c52185b": 3145731, "889f911": 2251799817879555, "6c64fda": 2251799826268165}
 
 # Whose records know the files that they lie in.
 KNOWS_COPIES = [commit for commit in LAST_TOKEN if commit != "08ab684"]
@@ -32,10 +34,12 @@ SAMPLE_OF = {"734578d": "889f911"}
 
 FORMAT = 13  # To which today's daemons raise a cluster.
 
+NO_CHECK_TIME = 0x200000  # With this flag of OpenSSL, a stored certificate never expires.
+
 
 @contextlib.contextmanager
-def stored_cluster(commit, versions):
-    """Three daemons of these versions go on with what daemons of `commit` have stored. Gives their sockets."""
+def stored_daemons(commit, versions):
+    """Three daemons of these versions go on with what daemons of `commit` have stored."""
     with h.Cluster(key=os.path.join(SAMPLES, commit, "key")) as cluster:
         cluster.versions.update(enumerate(versions, 1))
         for node in cluster.versions:
@@ -52,10 +56,16 @@ def stored_cluster(commit, versions):
             if commit in KNOWS_COPIES:
                 cluster.init(node, "--moved")
             cluster.spawn(node)
-        paths = [cluster.socket(node) for node in cluster.nodes]
-        for path in paths:
+        for path in map(cluster.socket, cluster.nodes):
             wait_until(lambda at=path: TODAY.ask(at, "run", "-n", "ready", "--", "true").returncode == 0, "it grants locks")
-        yield paths
+        yield cluster
+
+
+@contextlib.contextmanager
+def stored_cluster(commit, versions):
+    """Yields the sockets of those daemons."""
+    with stored_daemons(commit, versions) as cluster:
+        yield [cluster.socket(node) for node in cluster.nodes]
 
 
 def having(name):
@@ -75,10 +85,15 @@ def frames(data):
     return found
 
 
-def check_stored_retention(path):
+def check_stored_retention(path, commit):
+    options = ("dead_writers", "repair", "exceptions", "trust_exits", "members_only")
+    expected = {"volumes": options[:2]}
+    if commit in having("caller.env"):  # These have format 13 or later.
+        expected |= {"archive": ("members_only",), "disks": options}
     retention = json.loads(TODAY.ask(path, "--json", "failures").stdout)
-    assert [(one["name"], one["dead_writers"], one["repair"]) for one in retention["lockspaces"]] == [("volumes", True, True)]
-    assert [(one["lockspace"], one["cause"]) for one in retention["failures"]] == [("volumes", "cold_start")]
+    assert {one["name"]: tuple(filter(one.get, options)) for one in retention["lockspaces"]} == expected
+    assert sorted((one["lockspace"], one["cause"]) for one in retention["failures"]) == [
+        (name, "cold_start") for name in sorted(expected)]
 
 
 @pytest.mark.short
@@ -95,7 +110,20 @@ def test_a_stored_cluster_goes_on(commit, last):
         # Those of the records; the files of all have one vote for each node.
         check(votes == {1: 1, 2: 1, 3: 2 if commit in KNOWS_COPIES else 1}, f"the members are as stored: {members}")
         if commit in having("requests"):  # These clusters have run released/workload.py.
-            check_stored_retention(paths[0])
+            check_stored_retention(paths[0], commit)
+
+
+@pytest.mark.short
+@pytest.mark.timed
+@pytest.mark.parametrize("commit", having("caller.env"))
+def test_a_stored_caller_keeps_its_token_and_its_authority(commit):
+    caller = Caller(exported(pathlib.Path(SAMPLES, commit, "caller.env").read_text()))
+    caller.tls.verify_flags |= NO_CHECK_TIME
+    with stored_daemons(commit, [TODAY] * 3) as cluster, Servers(cluster) as servers:
+        servers.start(1)
+        assert caller.verdict(servers.url(1)) == 200
+        with contextlib.closing(caller.hold(servers.url(1), "report")):
+            assert "caller:billing" in cluster.lockctl(1, "show", "report").stdout
 
 
 @pytest.mark.short

@@ -1,6 +1,8 @@
 // What older versions sent to each other means the same to today's: every datagram of a small
-// cluster's life, with the table that one node sent another (tests/cluster/released/make).
+// cluster's life, with the table that one node sent another (tests/cluster/released/make). So do
+// the saved tables and the notes that a daemon left to its successor.
 #include <doctest/doctest.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -25,9 +27,13 @@
 #include "evs/process_word.h"
 #include "liblock/protocol/codec.h"
 #include "lockd/daemon.h"
+#include "lockd/record/set_record.h"
 #include "lockd/replica/ring_message.h"
+#include "lockd/replica/saved_table.h"
 #include "lockd/shell/config.h"
+#include "lockd/shell/disk/note_folder.h"
 #include "lockd/state/image_loader.h"
+#include "tests/unit/lockd/lives.h"
 
 namespace lockd {
 namespace {
@@ -159,6 +165,10 @@ fs::path sample_of_format_12() {
   return fs::path(RINGLOCK_SAMPLES) / "889f911";
 }
 
+fs::path sample_of_format_13() {
+  return fs::path(RINGLOCK_SAMPLES) / "6c64fda";
+}
+
 template <typename Type, typename Variant>
 const Type& first_sampled(const std::vector<Variant>& messages) {
   const auto found = std::ranges::find_if(
@@ -170,6 +180,43 @@ const Type& first_sampled(const std::vector<Variant>& messages) {
 template <typename... Types, typename Variant>
 void require_sampled(const std::vector<Variant>& messages) {
   (first_sampled<Types>(messages), ...);
+}
+
+template <typename Type, typename Variant>
+bool any_sampled(const std::vector<Variant>& messages, auto condition) {
+  return std::ranges::any_of(messages, [&](const Variant& one) {
+    return std::holds_alternative<Type>(one) && condition(std::get<Type>(one));
+  });
+}
+
+std::vector<Command::Body> sampled_commands(const Wire& wire) {
+  std::vector<Command::Body> commands;
+  for (const RingMessage& message : wire.of_replicas()) {
+    if (const auto* ordered = std::get_if<Ordered>(&message.body))
+      commands.push_back(ordered->command.body);
+  }
+  return commands;
+}
+
+std::vector<evs::ProcessWord> sampled_announcements(const Wire& wire) {
+  std::vector<evs::ProcessWord> words;
+  for (const base::Buffer& bytes : wire.payloads(PayloadKind::process)) {
+    const auto word = evs::decode_process_word(bytes);
+    REQUIRE(word);
+    CHECK(evs::encode(*word) == bytes);
+    words.push_back(*word);
+  }
+  return words;
+}
+
+std::vector<std::string> sampled_writes(const Wire& wire) {
+  std::vector<std::string> writes;
+  for (const base::Buffer& bytes : wire.payloads(PayloadKind::member)) {
+    evs::GroupMessage message;
+    REQUIRE(evs::decode_member_message(bytes, message));
+    if (!message.control) writes.push_back(base::text_of(message.payload));
+  }
+  return writes;
 }
 
 dlm::LockView sampled_lock(const State& table, const std::string& name, bool granted = true) {
@@ -184,8 +231,8 @@ dlm::LockView sampled_lock(const State& table, const std::string& name, bool gra
 }
 
 template <typename Message>
-std::vector<Message> sampled_frames(const char* file, auto decode_frame) {
-  const std::string stored = read_whole(sample_of_format_12() / file);
+std::vector<Message> sampled_frames(const fs::path& file, auto decode_frame) {
+  const std::string stored = read_whole(file);
   std::vector<Message> messages;
   base::Buffer encoded;
   for (const base::Bytes frame : pieces(base::bytes_of(stored))) {
@@ -198,12 +245,8 @@ std::vector<Message> sampled_frames(const char* file, auto decode_frame) {
   return messages;
 }
 
-TEST_CASE("the sample table of format 12 loads with all its contents") {
-  const auto tables = tables_in(Wire(sample_of_format_12()).of_replicas());
-  REQUIRE_FALSE(tables.empty());
-  const State& table = tables.back();
+void check_contents_of_format_12(const State& table) {
   const auto holder_of = [&](const char* name) { return sampled_lock(table, name).lock.session; };
-  REQUIRE(table.format() == 12);
   CHECK(table.membership()->in_force->settings.token_floor == std::uint64_t{1} << 51);
 
   REQUIRE(table.lease_terms());
@@ -235,31 +278,20 @@ TEST_CASE("the sample table of format 12 loads with all its contents") {
   CHECK(table.is_present(base::NodeId{1}));
 }
 
+TEST_CASE("the sample table of format 12 loads with all its contents") {
+  const auto tables = tables_in(Wire(sample_of_format_12()).of_replicas());
+  REQUIRE_FALSE(tables.empty());
+  REQUIRE(tables.back().format() == 12);
+  check_contents_of_format_12(tables.back());
+}
+
 TEST_CASE("the sample commands and group messages of format 12 are decoded") {
   const Wire wire(sample_of_format_12());
-  std::vector<Command::Body> commands;
-  for (const RingMessage& message : wire.of_replicas()) {
-    if (const auto* ordered = std::get_if<Ordered>(&message.body))
-      commands.push_back(ordered->command.body);
-  }
   require_sampled<NodePresent, NodeStopping, SetPermissions, RaiseLease, Revoke, OpenHttp,
-                  RenewHttp, CloseHttp, OperateHttp, Recover, ConfirmFencing>(commands);
-
-  const auto announcements = wire.payloads(PayloadKind::process);
-  CHECK_FALSE(announcements.empty());
-  for (const base::Buffer& bytes : announcements) {
-    const auto word = evs::decode_process_word(bytes);
-    REQUIRE(word);
-    CHECK(evs::encode(*word) == bytes);
-  }
-
-  std::vector<std::string> writes;
-  for (const base::Buffer& bytes : wire.payloads(PayloadKind::member)) {
-    evs::GroupMessage message;
-    REQUIRE(evs::decode_member_message(bytes, message));
-    if (!message.control) writes.push_back(base::text_of(message.payload));
-  }
-  CHECK(writes == std::vector<std::string>{"colour=red"});
+                  RenewHttp, CloseHttp, OperateHttp, Recover, ConfirmFencing>(
+      sampled_commands(wire));
+  CHECK_FALSE(sampled_announcements(wire).empty());
+  CHECK(sampled_writes(wire) == std::vector<std::string>{"colour=red"});
 }
 
 TEST_CASE("the sample frames of protocol 11 are decoded, and encoded to the same bytes") {
@@ -269,12 +301,192 @@ TEST_CASE("the sample frames of protocol 11 are decoded, and encoded to the same
                   wire::HttpOperate, wire::HttpPoll, wire::SetRetention, wire::RetentionQuery,
                   wire::RetainedLocksQuery, wire::Recover, wire::ConfirmFencing, wire::RangesQuery,
                   wire::GroupEnter, wire::GroupSend>(
-      sampled_frames<wire::Request>("requests", wire::decode_request));
-  const auto responses = sampled_frames<wire::Response>("responses", wire::decode_response);
+      sampled_frames<wire::Request>(sample_of_format_12() / "requests", wire::decode_request));
+  const auto responses =
+      sampled_frames<wire::Response>(sample_of_format_12() / "responses", wire::decode_response);
   require_sampled<wire::LeaseGranted, wire::Leases, wire::HttpAnswer, wire::Retention,
                   wire::RetainedLocks, wire::Ranges, wire::GroupView, wire::GroupDelivery>(
       responses);
   CHECK(first_sampled<wire::Welcome>(responses).version == 11);
+}
+
+void check_sampled_lock_api(const base::LockApi& api, bool has_keys) {
+  CHECK(api.listener.is_enabled);
+  CHECK(api.listener.port == 8443);
+  REQUIRE(api.listener.host_names.size() == 1);
+  CHECK(api.listener.host_names.front().text == "locks.example.org");
+  REQUIRE(api.tokens.size() == 1);
+  CHECK(api.tokens.front().caller == "billing");
+  REQUIRE(api.authorities.size() == 2);
+  for (const base::ApiAuthority& authority : api.authorities) {
+    CHECK_FALSE(authority.certificate.empty());
+    CHECK(authority.key.empty() != has_keys);
+  }
+}
+
+// These contents outlast the programs of the workload.
+void check_lasting_contents_of_format_13(const State& table) {
+  REQUIRE(table.format() == 13);
+  const MemberSet& set = *table.membership()->in_force;
+  check_sampled_lock_api(set.settings.lock_api, true);
+  REQUIRE(set.members.size() == 3);
+  for (const Member& member : set.members) {
+    CHECK(member.machine != 0);
+    CHECK(table.machines().of(member.id).recorded == member.machine);
+  }
+
+  const base::RetainingLockspace* disks = table.find_retaining(base::bytes_of("disks"));
+  REQUIRE(disks);
+  CHECK(*disks == base::RetainingLockspace{"disks", true, true, true, true, true});
+  for (const std::string name : {"aborted", "killed"}) {
+    CAPTURE(name);
+    const SessionId id = sampled_lock(table, name).lock.session;
+    const Failure* failure = table.failures().find(id);
+    REQUIRE(failure);
+    CHECK(failure->harmless);
+    CHECK(failure->cause == base::FailureCause::died);
+    CHECK(table.find(id)->host.machine == set.members[1].machine);
+  }
+}
+
+// The first snapshot with an HTTP session was taken after the workload, while its programs ran.
+State sampled_table_of_format_13() {
+  auto tables = tables_in(Wire(sample_of_format_13()).of_replicas());
+  const auto found = std::ranges::find_if(
+      tables, [](const State& table) { return !table.http_sessions().all().empty(); });
+  REQUIRE((found != tables.end()));
+  return std::move(*found);
+}
+
+TEST_CASE("the sample table of format 13 loads with all its contents") {
+  const State table = sampled_table_of_format_13();
+  check_contents_of_format_12(table);
+  check_lasting_contents_of_format_13(table);
+
+  const auto cold = table.cold_failure_of(base::bytes_of("archive"));
+  REQUIRE(cold);
+  CHECK(table.stage_of(*cold) == base::FailureStage::fencing);
+  CHECK(table.failures().find(*cold)->awaited == std::vector<base::NodeId>{base::NodeId{2}});
+  CHECK(table.find(sampled_lock(table, "disk").lock.session)->host.is_remote);
+
+  const HttpSession* party = table.http_sessions().find(sampled_lock(table, "leader").lock.session);
+  REQUIRE(party);
+  CHECK(party->requests.at(RequestId{2}).leader_value.value_or("") == "10.0.0.7");
+  CHECK(party->requests.at(RequestId{3}).is_arrival());
+
+  REQUIRE(table.group_copies().all().size() == 1);
+  const GroupRecord& group = table.group_copies().all().begin()->second;
+  CHECK(group.generation > std::uint64_t{1} << 51);
+  CHECK(group.entries.size() == 2);
+  for (const auto& entry : group.entries) {
+    CHECK(entry.second.name == "python");
+    CHECK(entry.second.id.rejoins);
+  }
+}
+
+TEST_CASE("the sample commands and messages of format 13 are decoded") {
+  const Wire wire(sample_of_format_13());
+  std::vector<RingMessage::Body> messages;
+  for (const RingMessage& message : wire.of_replicas()) messages.push_back(message.body);
+  require_sampled<EndTableWait, CheckSessions, CheckResult>(messages);
+  CHECK(any_sampled<OriginClaim>(messages, [](const auto& claim) { return claim.is_saved; }));
+  CHECK(any_sampled<Activate>(messages, [](const auto& epoch) { return epoch.is_restart; }));
+
+  const auto commands = sampled_commands(wire);
+  require_sampled<NodeStopped, Locate, HolderGone, ClaimGroup>(commands);
+  CHECK(any_sampled<NodePresent>(commands, [](const auto& node) { return node.machine != 0; }));
+  CHECK(any_sampled<UpdateCopies>(
+      commands, [](const auto& update) { return update.cause == UpdateCopies::Cause::given_up; }));
+
+  CHECK(std::ranges::any_of(sampled_announcements(wire), &evs::ProcessWord::has_copies));
+  CHECK(sampled_writes(wire) == std::vector<std::string>{"colour=red"});
+}
+
+TEST_CASE("the sample saved tables of format 13 match their voting records") {
+  for (const std::string node : {"1", "2", "3"}) {
+    CAPTURE(node);
+    const std::string record_file = read_whole(sample_of_format_13() / (node + ".record2"));
+    const auto stored = choose_set_record(base::bytes_of(record_file));
+    REQUIRE(stored);
+    const std::string file = read_whole(sample_of_format_13() / (node + ".table"));
+    const auto saved = decode_saved_table(base::bytes_of(file), stored->record, StateLimits{});
+    REQUIRE(saved);
+    REQUIRE(saved->table);
+    CHECK(saved->vouches_for == saved->table->origin);
+    CHECK(saved->unrecorded_stops.empty() == (node != "1"));  // Node 2 stopped without a quorum.
+    check_lasting_contents_of_format_13(saved->table->state);
+    CHECK(saved->table->state.minimum_holds().all().size() == 1);
+  }
+}
+
+TEST_CASE("the sample notes of format 13 name a holder and a copy of a group") {
+  const State table = sampled_table_of_format_13();
+  const Host host = table.machines().of(base::NodeId{2}).announced;
+
+  // A daemon reads only a private folder of its own user.
+  const TemporaryFolder folder;
+  fs::copy(sample_of_format_13(), folder.path(), fs::copy_options::recursive);
+  for (const auto& file : fs::directory_iterator(folder.path()))
+    fs::permissions(file.path(), fs::perms::owner_all);
+  const auto config = load_config(fs::path(folder.path()) / "2.toml");
+  REQUIRE(config);
+  Log log(STDERR_FILENO, LogLevel::warning, LogFormat::text);
+
+  const auto only_note = [&](const std::string& kind, base::NoteState state, std::size_t markers) {
+    NoteFolder notes(*config, host, log, {}, kind);
+    CHECK(notes.recorded_boot().value_or(0) == host.boot);
+    const auto listing = notes.open_folder();
+    REQUIRE(listing);
+    CHECK(listing->markers.size() == markers);
+    REQUIRE(listing->notes.size() == 1);
+    const auto note = notes.read_note(listing->notes.front());
+    REQUIRE(note);
+    CHECK(note->state == state);
+    CHECK_FALSE(note->is_of_other_boot);
+    return listing->notes.front();
+  };
+  CHECK(only_note("notes", base::NoteState::ends_at_exit, 3).lockspace == "archive");
+
+  const base::NoteName copy = only_note("copies", base::NoteState::received, 0);
+  CHECK(copy.lockspace == "store");
+  REQUIRE(table.group_copies().all().size() == 1);
+  const CopyEntry* entry =
+      table.group_copies().all().begin()->second.find(base::value(copy.session));
+  REQUIRE(entry);
+  CHECK(entry->host == host);
+}
+
+TEST_CASE("the sample frames of protocol 12 are decoded, and encoded to the same bytes") {
+  namespace wire = liblock::protocol;
+  const auto requests =
+      sampled_frames<wire::Request>(sample_of_format_13() / "requests", wire::decode_request);
+  require_sampled<wire::WaitTimesQuery, wire::EndColdStart, wire::EndSessionWait,
+                  wire::OldClientsQuery, wire::LocksQuery, wire::GrantClaim, wire::CopyStatus,
+                  wire::CopiesQuery, wire::GiveUpCopies, wire::CallersQuery, wire::ChangeCallers>(
+      requests);
+  CHECK(any_sampled<wire::KeepLock>(
+      requests, [](const auto& keep) { return keep.milliseconds == wire::KeepLock::kEnd; }));
+
+  const auto responses =
+      sampled_frames<wire::Response>(sample_of_format_13() / "responses", wire::decode_response);
+  require_sampled<wire::OldClients, wire::LocksPage, wire::Copies>(responses);
+  CHECK(first_sampled<wire::Welcome>(responses).version == 12);
+  CHECK(any_sampled<wire::WaitTimes>(
+      responses, [](const auto& times) { return times.cold_start.has_value(); }));
+  CHECK(any_sampled<wire::Retention>(
+      responses, [](const auto& retention) { return retention.machines.size() == 3; }));
+  CHECK(any_sampled<wire::GrantVerdict>(responses, [](const auto& verdict) {
+    return verdict.outcome == wire::GrantVerdict::Outcome::granted;
+  }));
+  CHECK(any_sampled<wire::HttpAnswer>(responses, [](const auto& answer) {
+    return answer.outcome && answer.outcome->values.at(0).text == "ready";
+  }));
+
+  const auto callers = std::find_if(responses.rbegin(), responses.rend(), [](const auto& response) {
+    return std::holds_alternative<wire::CallerList>(response);
+  });
+  REQUIRE((callers != responses.rend()));
+  check_sampled_lock_api(std::get<wire::CallerList>(*callers).api, false);
 }
 
 }  // namespace
