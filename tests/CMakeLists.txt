@@ -53,6 +53,7 @@ add_test(NAME page_names COMMAND ${documents_test} pages)
 add_test(NAME references COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tools/man/reference.py --check)
 add_test(NAME lockctl_reference
   COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tools/man/lockctl_reference.py --check $<TARGET_FILE:lockctl>)
+add_test(NAME metrics_reference COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tools/man/metrics_reference.py --check)
 add_test(NAME file_names COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/file_names_test.py)
 add_test(NAME rule_table COMMAND ${documents_test} rules)
 add_test(NAME manual
@@ -79,7 +80,8 @@ else()
 endif()
 
 # The rest of the short run, beside the unit tests, the scenarios and the simulator.
-set_tests_properties(layers jumbo_files readme_names page_names references lockctl_reference file_names rule_table PROPERTIES LABELS short)
+set_tests_properties(layers jumbo_files readme_names page_names references lockctl_reference metrics_reference file_names rule_table
+  PROPERTIES LABELS short)
 ringlock_short_pytests(building cluster containers http python)
 add_custom_target(short_tests)
 add_dependencies(short_tests installed unit_tests ringlock-scenario-plain ringlock-sim-plain
