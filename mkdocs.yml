@@ -66,6 +66,9 @@ nav:
       - Processes under a lock: docs/reference/commands.md
       - Configuration: docs/lockd.sample.toml.md
       - Limits: docs/reference/limits.md
+      - Metrics: docs/reference/metrics.md
+      - Fields of reports: docs/reference/reports.md
+      - Compatibility with corosync: docs/reference/corosync.md
       - C reference: docs/reference/c.md
       - C++ reference: docs/reference/cpp.md
       - Python reference: docs/reference/python.md
