@@ -52,7 +52,7 @@ repair = _client.repair
 rlock = _client.rlock
 semaphore = _client.semaphore
 
-# Tracebacks and editors showed these classes in other modules before version 0.8.0, so programs may import them from there.
+# Tracebacks and editors showed these classes in other modules before version 0.9.0, so programs may import them from there.
 vars(library).update({error.__name__: error for error in (BrokenError, BusyError, DeadlockError, LockError, LockTimeoutError,
                                                           LostError, UnavailableError)})
 vars(locks).update(LossEvent=LossEvent, RLock=RLock)
