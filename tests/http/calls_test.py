@@ -148,7 +148,7 @@ def test_connections_to_a_server_that_was_left_are_closed(start_clients, node, w
     clients = start_clients(SESSIONS, *useless, web.url)
     take_all(clients)
     for client in clients:
-        # The JDK cannot close an idle connection, as liblock/java/README.md explains.
+        # The Java client keeps an idle connection to each server for 50 s, even if it has left that server.
         assert connections(client) <= 4 + (len(useless) if client.name == "java-sessions" else 0), client.name
 
 
