@@ -117,6 +117,9 @@ class Electing {
     }
     if (newest == nullptr || set.format < feature::inherited_settings.format) return set;
     set.settings = newest->settings;
+    // A later recovery may compare this cluster's sets with one that a founder has inherited.
+    if (set.format >= feature::cluster_callers.format && !MUTANT("recover_restarts_versions"))
+      set.version = newest->version + 1;
     if (set.settings.holds_format) set.format = std::min(set.format, newest->format);
     if (set.format < feature::shared_format_hold.format) set.settings.holds_format = false;
     if (set.format < feature::cluster_callers.format) set.settings.lock_api = {};

@@ -62,6 +62,7 @@ def test_the_survivors_begin_with_the_newest_settings_once_all_have_agreed(admin
                    "members set-sessions 99", "agents ban db9", "callers add billing"):
         succeed(*change.split(), *site.at(2))
     before = site.answer(2, "export")
+    version = site.answer(2, "members")["members_version"]
     token = site.token(3)
     lose(site, 3, 4, 5)
     site.start(1)
@@ -90,7 +91,8 @@ def test_the_survivors_begin_with_the_newest_settings_once_all_have_agreed(admin
 
     after = site.answer(1, "export")
     assert after.pop("cluster") != before.pop("cluster") and after == before
-    assert site.answer(1, "members")["members_version"] == 1  # The first set has the rules, so no grant came before them.
+    # The first set has the rules, so no grant came before them.
+    assert site.answer(1, "members")["members_version"] == version + 1
     assert site.token(1) > token
     assert not succeed("recover", 1, 2, *site.on(2))["changed"]
     assert "two_clusters" not in findings(site, 1) | findings(site, 2)

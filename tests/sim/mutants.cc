@@ -622,6 +622,8 @@ constexpr Mutant kMutants[] = {
 // Not found by 6,000 random seeds, or not yet tried that long: their rules are tested by the unit
 // tests alone.
 constexpr Mutant kRareMutants[] = {
+    {"recover_restarts_versions",
+     "safety rule 73: a second recovery inherits the settings from before the first", "callers"},
     {"caller_command_reads_old_list",
      "safety rule 138: a command plans from a list that is older than itself", "callers"},
     {"caller_command_reads_before_done",

@@ -35,6 +35,30 @@ TEST_CASE("survivors found no cluster while they hear the old majority [safety r
   CHECK(survivors[1].disk->drift_max_ppm == 5000);
 }
 
+TEST_CASE("a second recovery inherits nothing from before the first [safety rule 73]") {
+  const auto recovered = [](const MemberSet& first, const MemberSet& second) {
+    World survivors(2, use_newest_format);
+    survivors[1].config.inherited = std::make_shared<const MemberSet>(first);
+    survivors[2].config.inherited = std::make_shared<const MemberSet>(second);
+    survivors.start_all();
+    survivors.run(5s);
+    REQUIRE(phase(survivors, 1) == ReplicaPhase::active);
+    return *survivors.replica(1).member_set();
+  };
+  World lost(5, use_newest_format);
+  lost.start_all();
+  lost.run(100ms);
+  MemberSet old = *lost.replica(1).member_set();
+  old.version = 7;
+
+  MemberSet changed = recovered(old, old);
+  ++changed.version;
+  changed.settings.token_floor = 1000;
+  // One founder crashed before it saw the first epoch, so it still passes on the old set.
+  CHECK(recovered(old, changed).settings == changed.settings);
+  CHECK(recovered(changed, old).settings == changed.settings);
+}
+
 TEST_CASE("only a whole notice of another cluster makes a relative [safety rule 83]") {
   const ClusterId own{1};
   Notice notice;
