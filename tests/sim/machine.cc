@@ -382,15 +382,10 @@ void Machine::recover(Duration true_time, const lockd::ClusterId& cluster) {
   cluster_ = cluster;
   // As in record_to_inherit(), a cluster that was never founded passes on what it inherited.
   if (disk_.record()->set != nullptr) inherited_ = *disk_.record();
-  lockd::Legacy legacy{clock_ceiling(true_time), lease_limit()};
-  if (inherited_.set != nullptr) {
-    legacy = lockd::recovered_legacy(inherited_, legacy);
-  } else {
-    // Format 1 has no recovery, so the administrator sets up a new cluster and raises its tokens.
-    legacy.token_ceiling =
-        std::max(legacy.token_ceiling, disk_.record()->token_ceiling + (std::uint64_t{1} << 32U));
-    legacy.lease = std::max(legacy.lease, disk_.record()->lease_max);
-  }
+  // Format 1 has no recovery, so the administrator sets up a new cluster and raises its tokens.
+  const lockd::Legacy legacy =
+      lockd::recovered_legacy(inherited_.set != nullptr ? inherited_ : *disk_.record(),
+                              {clock_ceiling(true_time), lease_limit()});
   new_disk(lockd::RecordRole::voter);
   lockd::Record record = *disk_.record();
   record.token_ceiling = legacy.token_ceiling;
