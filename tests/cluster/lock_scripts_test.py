@@ -3,6 +3,7 @@ programs that only run it. And where it is found again: in other logins of its u
 other users are in the way. With each shell, against real daemons."""
 
 import os
+import select
 import shutil
 import signal
 import subprocess
@@ -11,6 +12,7 @@ import pytest
 
 import harness as h
 from harness import LOCKCTL, check, wait_until
+from harness.kernels import old_kernel
 from lockctl_users import SHELLS, ScriptCluster, TypedShell, fails, succeeds
 
 NOBODY = 65534
@@ -303,6 +305,25 @@ def test_without_proc(start_cluster):
 
 @pytest.mark.logins
 @pytest.mark.usefixtures("containers")
+def test_the_keeper_closes_the_pipes_of_its_caller_on_the_oldest_kernel(start_cluster):
+    cluster = start_cluster(1, kind=ScriptCluster)
+    reading, writing = os.pipe()
+    taken = cluster.lockctl(1, "lock", "jobs", "--detach", pass_fds=[writing], preexec_fn=old_kernel(5, 3))
+    os.close(writing)
+    try:
+        assert taken.returncode == 0, taken.stderr
+        h.wait_until(lambda: select.select([reading], [], [], 0)[0], "the pipe has no writer left")
+        assert cluster.lockctl(1, "held", "jobs", "--detached").stdout == taken.stdout
+    finally:
+        os.close(reading)
+        cluster.lockctl(1, "unlock", "jobs", "--detached")
+
+
+def test_an_older_kernel_is_named_as_the_reason_for_a_refusal(start_cluster):
+    refused = start_cluster(1, kind=ScriptCluster).lockctl(1, "lock", "jobs", preexec_fn=old_kernel(5, 2))
+    assert refused.returncode == 69 and "needs Linux 5.3" in refused.stderr
+
+
 def test_another_user_has_taken_the_folders_name(start_cluster):
     cluster = start_cluster(1, kind=ScriptCluster)
     # A machine whose /tmp is new. What is needed of the old one is at /mnt.

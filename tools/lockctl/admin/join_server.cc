@@ -8,13 +8,13 @@
 #include <sys/wait.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <list>
 #include <thread>
 
 #include "tools/lockctl/admin/admission.h"
 #include "tools/lockctl/admin/invitations.h"
 #include "tools/lockctl/admin/join_connection.h"
+#include "tools/lockctl/common/proc.h"
 #include "tools/lockctl/setup/setup.h"
 
 namespace tools::lockctl {
@@ -68,13 +68,7 @@ class JoinServer {
     setsid();
     prctl(PR_SET_NAME, "lockctl-join");
     setpriority(PRIO_PROCESS, 0, kNiceness);
-    std::vector<int> open_files;
-    std::error_code ignored;
-    for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", ignored))
-      open_files.push_back(std::stoi(entry.path().filename()));
-    for (const int fd : open_files) {
-      if (fd != lock_.get() && fd != listening_.get()) close(fd);
-    }
+    close_all_except({lock_.get(), listening_.get()});
     for (int i = 0; i <= STDERR_FILENO; ++i) open("/dev/null", O_RDWR);
     const auto account = node_.daemon_account();
     if (chdir("/") != 0 || (account && !become(*account))) _exit(kPermission);

@@ -1,10 +1,12 @@
 #include "tools/lockctl/common/proc.h"
 
 #include <fcntl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 
 #include "liblock/reports/name.h"
 #include "tools/lockctl/common/using_reports.h"
@@ -33,6 +35,30 @@ std::string described(pid_t pid) {
   }
   if (command.size() > kCommandShown) command = command.substr(0, kCommandShown) + "...";
   return std::to_string(pid) + (command.empty() ? "" : " (" + printable(command) + ")");
+}
+
+void close_all_except(std::vector<int> kept) {
+  // glibc has close_range() only since version 2.34.
+  const auto close_between = [](unsigned first, unsigned last) {
+    return ::syscall(__NR_close_range, first, last, 0U) == 0;
+  };
+  std::ranges::sort(kept);
+  unsigned from = 0;
+  for (const int fd : kept) {
+    if (fd < 0) continue;
+    const auto next = static_cast<unsigned>(fd);
+    if (next > from) close_between(from, next - 1);
+    from = next + 1;
+  }
+  if (close_between(from, ~0U)) return;
+
+  std::vector<int> open_files;
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", ignored))
+    open_files.push_back(std::stoi(entry.path().filename()));
+  for (const int fd : open_files) {
+    if (std::ranges::count(kept, fd) == 0) ::close(fd);
+  }
 }
 
 }  // namespace tools::lockctl

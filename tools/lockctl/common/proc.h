@@ -4,6 +4,7 @@
 #include <sys/types.h>
 
 #include <string>
+#include <vector>
 
 namespace tools::lockctl {
 
@@ -12,5 +13,8 @@ std::string read_of(pid_t pid, const char* file);
 
 // Describes a process for messages: its pid and, in brackets, its command.
 std::string described(pid_t pid);
+
+// Closes all other descriptors of this process. Before Linux 5.9, this needs /proc.
+void close_all_except(std::vector<int> kept);
 
 }  // namespace tools::lockctl

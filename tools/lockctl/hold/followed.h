@@ -6,6 +6,7 @@
 #include <sys/syscall.h>
 #include <sys/types.h>
 #include <unistd.h>
+#include <cerrno>
 #include <string>
 #include <utility>
 
@@ -46,6 +47,11 @@ class Followed {
 inline base::Result<Followed, Failure> Followed::process(pid_t pid) {
   const Failure gone{kUsage, "there is no process " + std::to_string(pid)};
   const int fd = static_cast<int>(::syscall(SYS_pidfd_open, pid, 0U));
+  if (fd < 0 && (errno == ENOSYS || errno == EPERM)) {
+    return base::error(Failure{kUnavailable,
+                               "this system does not allow pidfd_open(), which needs Linux 5.3; "
+                               "use \"lockctl run\" instead"});
+  }
   if (fd < 0) return base::error(gone);
   Process only_number;
   only_number.pid = pid;

@@ -16,6 +16,7 @@
 
 #include "base/os/clocks.h"
 #include "liblock/reports/failure.h"
+#include "tools/lockctl/common/proc.h"
 #include "tools/lockctl/hold/revocation_notes.h"
 #include "tools/lockctl/run/signals.h"
 
@@ -52,15 +53,8 @@ void detach(const std::string& socket, std::vector<int> keep) {
   if (absolute && ::chdir("/") != 0) return;
   const int nowhere = ::open("/dev/null", O_RDWR);
   for (const int fd : {0, 1, 2}) ::dup2(nowhere, fd);
-  std::ranges::sort(keep);
-  unsigned from = 3;
-  for (const int fd : keep) {
-    if (fd < 3) continue;
-    const auto next = static_cast<unsigned>(fd);
-    if (next > from) ::close_range(from, next - 1, 0);
-    from = next + 1;
-  }
-  ::close_range(from, ~0U, 0);
+  keep.insert(keep.end(), {0, 1, 2});
+  close_all_except(keep);
 }
 
 // A command that waits for its conversion.
