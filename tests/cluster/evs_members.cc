@@ -182,6 +182,7 @@ std::string numbered_text(std::size_t bytes) {
 
 void messages_name_their_senders() {
   Log a({.name = "a"});
+  AWAIT(a.size() == 1);  // Otherwise the other daemon could order its member first.
   Log b({.socket_path = sockets[1], .name = "b"});
   const ringlock::member_id id = b.member->self();
   AWAIT(a.size() == 2 && b.size() == 2);
