@@ -460,6 +460,25 @@ def test_members_of_the_last_release_share_a_group_and_grants_return_after_them(
     assert str(new.process.pid) in refusal_of_newcomer(stores, 3)
 
 
+def test_a_group_gets_grants_as_soon_as_the_last_node_is_updated():
+    with h.Cluster() as cluster, Stores(cluster, "updated") as stores:
+        cluster.versions = dict.fromkeys((1, 2, 3), h.released("734578d"))
+        cluster.found((1, 2, 3))
+        for node in (1, 2):
+            cluster.stop(node)
+            del cluster.versions[node]
+            cluster.start(node)
+        a, = stores.found(1)
+        b = stores.enter(2, "b")
+        cluster.stop(3)
+        del cluster.versions[3]
+        cluster.start(3)
+        h.wait_until(lambda: cluster.answer(1, "members")["format"] >= 13, "the format has risen")
+        b.commit("second")
+        stores.await_states(3, a="complete", b="complete")
+        assert stores.common_log(a, b) == ["first", "second"]
+
+
 def test_a_program_of_the_last_release_gets_grants_from_the_current_library(cluster, stores):
     options = {"version": h.released("734578d", "python"), "variables": {"RINGLOCK_LIBRARY": f"{h.BUILD}/liblock/liblock.so.0"}}
     a, = stores.found(1, **options)
