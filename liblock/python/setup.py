@@ -1,7 +1,8 @@
 """Builds a wheel that contains liblock, linked so that it needs only glibc. If the library cannot be compiled, or
 RINGLOCK_HTTP_ONLY is 1, the wheel has only Python code, which is enough for HTTP.
 
-RINGLOCK_ARCHIVE can name the liblock.a of an existing build, which saves compiling it again."""
+RINGLOCK_ARCHIVE can name the liblock.a of an existing build, which saves compiling it again. For a release,
+RINGLOCK_PREBUILT names a finished shared library instead, and RINGLOCK_PLATFORM is the wheel's platform tag."""
 
 import os
 import shlex
@@ -18,12 +19,14 @@ from setuptools.command.build_py import build_py  # type: ignore
 HERE = Path(__file__).resolve().parent
 EXPORTS = HERE.parent / "liblock.map"
 COMPILER = shlex.split(os.environ.get("CXX") or "c++")
+PREBUILT = os.environ.get("RINGLOCK_PREBUILT")
+PLATFORM = os.environ.get("RINGLOCK_PLATFORM") or sysconfig.get_platform()
 
 
 def can_build_library() -> bool:
     if os.environ.get("RINGLOCK_HTTP_ONLY") == "1":
         return False
-    if os.environ.get("RINGLOCK_ARCHIVE"):
+    if PREBUILT or os.environ.get("RINGLOCK_ARCHIVE"):
         return True
     if sys.platform != "linux" or not EXPORTS.exists() or not (shutil.which("cmake") and shutil.which(COMPILER[0])):
         return False
@@ -41,6 +44,9 @@ class BuildWithLibrary(build_py):  # type: ignore
     def run(self) -> None:
         super().run()
         library = Path(HERE if self.editable_mode else self.build_lib, "ringlock", "liblock.so.0")
+        if PREBUILT:
+            shutil.copyfile(PREBUILT, library)
+            return
         with tempfile.TemporaryDirectory() as folder:
             archive = os.environ.get("RINGLOCK_ARCHIVE") or compile_archive(folder)
             subprocess.run([*COMPILER, "-shared", "-pthread", "-s", "-o", library,
@@ -59,7 +65,6 @@ class BuildWithoutLibrary(build_py):  # type: ignore
 # The licence is set here, because old and new versions of setuptools disagree about its form in pyproject.toml.
 if can_build_library():
     # The wheel depends on the platform, but not on the version of Python.
-    setup(cmdclass={"build_py": BuildWithLibrary}, options={"bdist_wheel": {"plat_name": sysconfig.get_platform()}},
-          license="BSD-3-Clause")
+    setup(cmdclass={"build_py": BuildWithLibrary}, options={"bdist_wheel": {"plat_name": PLATFORM}}, license="BSD-3-Clause")
 else:
     setup(cmdclass={"build_py": BuildWithoutLibrary}, license="BSD-3-Clause")
