@@ -28,7 +28,7 @@ def program(tmp_path_factory):
     require_version("go", "version", (1, 25))
     project = tmp_path_factory.mktemp("tusd")
     shutil.copy(ADAPTER / "example/main.go", project)
-    commands = re.search(r"```sh\n(.*?)```", (ADAPTER / "README.md").read_text(), re.S)[1]
+    commands = re.search(r"`CHECKOUT`.*?```sh\n(.*?)```", (ADAPTER / "README.md").read_text(), re.S)[1]
     h.call("go", "vet", "./...", cwd=ADAPTER, timeout=BUILD_SECONDS)
     h.call("sh", "-ec", f"go mod init server\n{commands}go build -buildvcs=false", cwd=project,
            env=os.environ | {"CHECKOUT": str(h.ROOT)}, timeout=BUILD_SECONDS)

@@ -39,7 +39,8 @@ def project(language, installed, tmp_path):
     if language == "go":
         require_go()
         go(folder, "mod", "init", "application")
-        h.call("sh", "-ec", commands(install), cwd=folder, env=os.environ | {"CHECKOUT": str(SOURCES.parent)})
+        from_checkout = commands(install.partition("`CHECKOUT`")[2])
+        h.call("sh", "-ec", from_checkout, cwd=folder, env=os.environ | {"CHECKOUT": str(SOURCES.parent)})
     elif language == "java":
         assert f"<version>{VERSION}</version>" in install
         driver = installed("java")[0]
