@@ -90,21 +90,28 @@ def outer_name_server(folder):
 
 
 @contextlib.contextmanager
-def podman_with_image():
-    """Loads the image from the archive RINGLOCK_IMAGE, or else builds it from the programs of the build.
-
-    Only the base image is made outside the namespaces, since it needs the network."""
+def empty_podman(prepare=lambda: None):
+    """A Podman without images. `prepare` runs before the namespaces are entered, so it can use the network."""
     h.require_programs("podman", "crun", "mmdebstrap", "/usr/lib/podman/netavark", "/usr/lib/podman/aardvark-dns",
                        remedy="run tools/install-deps --containers")
     if not h.is_real_root():
         raise h.Unavailable("these tests run podman as root")
-    h.call(f"{SCRIPTS}/make-base", f"{h.BUILD}/base-image", h.LOCKD, h.AGENT, WEB, h.LOCKCTL, timeout=BUILD_SECONDS)
+    prepare()
     with tempfile.TemporaryDirectory(prefix="ringlock-podman-") as folder, h.own_namespace(), outer_name_server(folder):
         for shared in ("/run", "/dev/shm", "/var/lib/containers"):
             os.makedirs(shared, exist_ok=True)
             h.call("mount", "-t", "tmpfs", "none", shared)
         h.call("mount", "-t", "cgroup2", "none", "/sys/fs/cgroup")  # crun refuses a mixture of both versions.
-        podman = Podman(folder)
+        yield Podman(folder)
+
+
+@contextlib.contextmanager
+def podman_with_image():
+    """Loads the image from the archive RINGLOCK_IMAGE, or else builds it from the programs of the build."""
+    def make_base():
+        h.call(f"{SCRIPTS}/make-base", f"{h.BUILD}/base-image", h.LOCKD, h.AGENT, WEB, h.LOCKCTL, timeout=BUILD_SECONDS)
+
+    with empty_podman(make_base) as podman:
         if archive := os.environ.get("RINGLOCK_IMAGE"):
             podman("load", f"--input={archive}")
             podman("tag", IMAGE, f"{IMAGE}:{h.call(h.LOCKD, '--version').split()[1]}")

@@ -19,7 +19,7 @@ def cached(name, inputs, make):
     """Returns a folder that `make(folder)` has created. It is made again if `inputs` have changed, and only one is kept.
 
     Tests that run at the same time wait for each other here."""
-    FOLDER.mkdir(exist_ok=True)
+    FOLDER.mkdir(parents=True, exist_ok=True)
     folder = FOLDER / f"{name}.{hashlib.sha256(repr(inputs).encode()).hexdigest()[:12]}"
     with open(FOLDER / f"{name}-lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

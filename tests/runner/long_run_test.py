@@ -102,7 +102,7 @@ def test_the_real_parts_are_documented_and_name_existing_files():
             assert Path(h.ROOT, name).exists()
 
 
-@pytest.mark.parametrize("folder", ["adapters", "containers", "guests"])
+@pytest.mark.parametrize("folder", ["adapters", "containers", "guests", "release"])
 def test_the_tests_outside_ci_still_match_their_helpers(folder, pytestconfig, tmp_path):
     """A helper that changes its name or parameters would otherwise break them unnoticed."""
     h.require_programs("mypy")
