@@ -4,8 +4,10 @@ set(pages ${CMAKE_CURRENT_BINARY_DIR}/pages)
 set(headers ${PROJECT_SOURCE_DIR}/liblock/include/liblock)
 set(sample ${PROJECT_SOURCE_DIR}/docs/lockd.sample.toml)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.py ${headers}/*.h)
+list(JOIN CMAKE_CROSSCOMPILING_EMULATOR "|" emulator)
 add_custom_command(OUTPUT ${pages}/man1/lockctl.1
-  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual.py --version ${PROJECT_VERSION}
+  COMMAND ${CMAKE_COMMAND} -E env "RINGLOCK_EMULATOR=${emulator}"
+    ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual.py --version ${PROJECT_VERSION}
     --program $<TARGET_FILE:lockctl> 1 --program $<TARGET_FILE:lockd> 8 --program $<TARGET_FILE:lockd-agent> 8
     --program $<TARGET_FILE:lockd-web> 8
     --headers ${headers} --sample ${sample} ${pages}

@@ -42,7 +42,8 @@ def rows(text: str) -> Iterable[tuple[str, str]]:
 
 
 def help_of(program: str, *words: str) -> Help:
-    said = subprocess.run([program, *words, "--help"], stdout=subprocess.PIPE, text=True, check=True).stdout
+    emulator = filter(None, os.environ.get("RINGLOCK_EMULATOR", "").split("|"))  # A cross-compilation sets this.
+    said = subprocess.run([*emulator, program, *words, "--help"], stdout=subprocess.PIPE, text=True, check=True).stdout
     about, usage, rest = re.fullmatch(r"(.*?)^Usage: (.*?)$(.*)", said, re.M | re.S).groups()  # type: ignore[union-attr]
     parts = re.split(rf"^({'|'.join(GROUPS)}):\n", rest, flags=re.M)
     *tables, footer = [table.partition("\n\n")[0] + "\n" for table in parts[2::2]] + [parts[-1].partition("\n\n")[2]]
