@@ -87,7 +87,11 @@ def test_a_job_is_skipped_while_it_runs_and_during_its_minimum_hold(world: World
     a, b = world.a, world.b
     assert a.hold("running", "once", "-", 0) and b.ask("once", "running", 0) == "false"
     a.do("release")
-    assert [b.ask("once", "running", 0) for _ in range(2)] == ["true", "true"]
+    for _ in range(2):
+        if world.driver.name.startswith("python"):  # Its shortest minimum hold is 1 ms, so wait for the end of that.
+            assert b.hold("running")
+            b.do("release")
+        assert b.ask("once", "running", 0) == "true"
     assert [a.ask("once", "kept", HOUR), b.ask("once", "kept", HOUR), b.take("kept", wait=0)] == ["true", "false", "error busy"]
     assert b.ask("holders", "kept") == "none"
     assert a.ask("once", "brief", 200) == "true" and b.hold("brief")
