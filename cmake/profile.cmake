@@ -37,8 +37,10 @@ __attribute__((constructor)) static void write_profile_at_exit(void) { at_quick_
   add_dependencies(training training_load evs_load lockd lockd-agent lockd-web lockctl)
 else()
   # Without partial training, GCC would optimise for size whatever the training did not run, such as recovery.
+  # A rare function has another control flow than in the instrumented build, and then gets no profile.
   foreach(target ${profiled} ${archived})
-    target_compile_options(${target} PRIVATE -fprofile-use -fprofile-partial-training -fprofile-correction)
+    target_compile_options(${target} PRIVATE -fprofile-use -fprofile-partial-training -fprofile-correction
+      -Wno-error=coverage-mismatch)
   endforeach()
   set_target_properties(${profiled} ${archived} liblock PROPERTIES INTERPROCEDURAL_OPTIMIZATION ON)
   foreach(target ${archived})
