@@ -56,7 +56,8 @@ def test_the_binaries_need_no_more_than_glibc_2_28(architecture, binaries):
         assert re.search(rf"Machine:.*{MACHINES[architecture]}", description), path
         versions = set(re.findall(r"Name: GLIBC_(\S+)", description))
         allowed = re.compile(r"2\.(1?\d|2[0-8])(\.\d+)?")  # This also refuses names such as ABI_DT_RELR.
-        assert versions and [version for version in versions if not allowed.fullmatch(version)] == [], path
+        assert versions or "libcorosync_common" in path.name, path  # That library calls no function of glibc.
+        assert [version for version in versions if not allowed.fullmatch(version)] == [], path
 
 
 def test_the_binaries_find_all_other_libraries_in_the_archive(tree, binaries):
