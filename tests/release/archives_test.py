@@ -34,15 +34,17 @@ def is_busy(name):
     return f'test "$(lockctl run {name} --try --quiet -- true || echo $?)" = 75'
 
 
-def test_one_command_starts_a_server_for_the_shell_and_for_http(system):
+def test_one_command_starts_a_server_for_the_shell_and_for_http(system, request):
     assert system.do("id -u; lockctl --version").split()[::2] == ["1000", VERSION]
     variables = system.start_dev()
+    # qemu-user makes up most of /proc/self/stat, so lockctl cannot find its shell there.
+    taking, finding = ("--detach", "--detached") if "aarch64" in request.node.name else ("", "")
     tokens = system.do(f"""
         lockctl run job -- sh -ec 'echo $LOCK_TOKEN; {is_busy("job")}'
-        lockctl lock job
+        lockctl lock job {taking}
         {is_busy("job")}
-        lockctl held job
-        lockctl unlock job
+        lockctl held job {finding}
+        lockctl unlock job {finding}
         lockctl run job --try -- printenv LOCK_TOKEN""")
     first, second, held, third = map(int, tokens.split())
     assert 0 < first < second == held < third
