@@ -153,6 +153,12 @@ def test_locks_vs_peers_measures_cycles():
     check(float(figures[0][2]) == 0 and abs(handovers - cycles) < 0.1 * cycles + 20, f"hand-overs: {figures}")
 
 
+def test_locks_vs_peers_measures_a_distant_node():
+    told = bench("locks_vs_peers", "--systems", "ringlock-ordered", "--rows", "witness", "--seconds", "0.3", "--rounds", "1")
+    rates = [float(line.split()[1]) for line in told.stdout.splitlines() if line.startswith("  ringlock-ordered") and "%" in line]
+    check(len(rates) == 3 and all(rates) and told.returncode == 0, f"{told}")
+
+
 def test_locks_vs_peers_notices_if_the_library_of_a_release_is_not_used(tmp_path):
     (tmp_path / "liblock.so.0.9.0").write_text("The loader ignores this file, and uses the current library.")
     with pytest.raises(Failure, match="does not use the library"):

@@ -160,14 +160,17 @@ def present(systems, build):
 
 
 @contextlib.contextmanager
-def running(system, build, delay_ms=0):
+def running(system, build, delay_ms=0, last_delay_ms=0):
     """The addresses of its servers, which run as long as this is open. With a delay, which takes nodes with a relay, each
-    message between them is under way for so long."""
+    message between them is under way for so long. `last_delay_ms` applies to the links of the last address's node."""
     with tempfile.TemporaryDirectory(prefix="ringlock-peers-", dir=TMPFS if system.tmpfs else DISK) as folder:
         with system.nodes(build, folder, system.servers, "default", 1) as nodes:
             where = addresses(system, nodes)
             if delay_ms:
                 nodes.set_links(f"delay_ms={delay_ms}")
+            if last_delay_ms:
+                last = next(node for node in nodes.ids if nodes.client_address(node) == where[-1])
+                nodes.set_links_of(last, f"delay_ms={last_delay_ms}")
             yield where
 
 
