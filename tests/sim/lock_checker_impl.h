@@ -336,6 +336,7 @@ class LockChecker::Impl {
     bool joined_anew = false;
     Processor daemon{};
     OrderedPlace earlier{};  // Another slot of the node had failed here, and was not recovered yet.
+    std::vector<base::NodeId> other_nodes{};  // Before format 13, these had failed slots here.
   };
 
   struct Epoch;
@@ -495,7 +496,7 @@ class LockChecker::Impl {
   void find_departed(const Applied& applied, const LockspaceSeen& before);
   void check_recovered(const Applied& applied);
   void note_holders(const Applied& applied);
-  void find_failed(const Applied& applied);
+  void find_failed(const Applied& applied, std::uint16_t format);
   void check_failed(const Applied& applied);
   std::optional<LockName> unresumed_lock(const FailedMember& member, const Failure& failure) const;
   std::optional<LockName> left_of(const FailedMember& member, const Failure& failure,

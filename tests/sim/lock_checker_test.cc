@@ -1417,6 +1417,40 @@ TEST_CASE("SPACE: from format 3 on a node is a member again exactly when a sessi
   CHECK(after_failure(failed, kQ2) == seen);
 }
 
+TEST_CASE("SPACE: from format 13, a slot waits for a session that came from another failed node") {
+  // The session moves from node 3 to node 2, whose next daemon joins the lockspace and fails.
+  const auto reports = [](std::uint16_t format, bool moves) {
+    const std::pair one{NodeId{1}, 1U}, two{NodeId{2}, 2U}, three{NodeId{3}, 3U};
+    Kinds k;
+    k.asks(lock(kA, 1), "k", Mode::ex);
+    const auto apply = [&](Applied applied, const LockspaceSeen& seen) {
+      applied.format = format;
+      applied.lockspaces = {seen};
+      applies(12, kP1, applied)(k.checker());
+    };
+    const auto activate = [&](std::uint64_t epoch, const std::vector<Processor>& members) {
+      const RingId ring = place(epoch, 0).ring;
+      activates(kP1, {epoch, ring, members, {NodeId{1}}, false, kP1, epoch - 1})(k.checker());
+    };
+    Applied grant = command(kP1, 1, 1, {granted(lock(kA, 1), "k", Mode::ex, 1)});
+    grant.attached = {{kA, moves ? kP3 : kP2}};
+    grant.granted_in = {{lock(kA, 1), "team"}};
+    apply(grant, {"team", 2, true, {one, three}, {}});
+    activate(2, {kP1, kP2});
+    Applied resume = command(kP1, 2, 1, {});
+    resume.attached = {{kA, kP2}};
+    apply(resume, {"team", 3, false, {one}, {three}});
+    activate(3, {kP1, kQ2});
+    apply(command(kP1, 3, 1, {}), {"team", 4, false, {one, two}, {three}});
+    activate(4, {kP1});
+    apply(command(kP1, 4, 1, {}), {"team", 5, false, {one}, {three}});
+    return k.violations().contains("SPACE");
+  };
+  CHECK(reports(13, true));
+  CHECK(reports(12, false));
+  CHECK_FALSE(reports(12, true));
+}
+
 TEST_CASE("SPACE: a daemon that was cut off before the update to format 12 gets its slot back") {
   const auto history = [](const Processor& returning, const LockspaceSeen& after) {
     Kinds k;

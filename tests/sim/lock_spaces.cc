@@ -8,6 +8,10 @@ namespace {
 // when nothing is held any more that its node held when it failed.
 constexpr std::uint16_t kFormatOfReturns = 3;
 
+// In older formats, a session of an earlier daemon of the node does not delay its slot if it still
+// delays the slot of a node from which it had come.
+constexpr std::uint16_t kFormatOfMovedSessions = 13;
+
 // Empty if there is none.
 LockspaceSeen seen_in(const Applied& applied, const std::string& lockspace) {
   for (const LockspaceSeen& seen : applied.lockspaces) {
@@ -27,9 +31,10 @@ bool has_node(const std::vector<std::pair<base::NodeId, std::uint32_t>>& members
 void LockChecker::Impl::lockspaces(const Applied& applied) {
   note_holders(applied);
   // Who failed by the command that begins an epoch did so in the format of before.
-  const bool returns = std::min(format_, applied.format) >= kFormatOfReturns;
+  const std::uint16_t format = std::min(format_, applied.format);
+  const bool returns = format >= kFormatOfReturns;
   format_ = applied.format;
-  if (returns) find_failed(applied);
+  if (returns) find_failed(applied, format);
   for (const Processor& processor : applied.failed) failed_.emplace(processor, applied.place);
   for (const LockspaceSeen& seen : applied.lockspaces) {
     const auto wrong = [&](const std::string& what) {
@@ -83,7 +88,7 @@ void LockChecker::Impl::note_holders(const Applied& applied) {
 }
 
 // Nobody leaves by the first command of an epoch.
-void LockChecker::Impl::find_failed(const Applied& applied) {
+void LockChecker::Impl::find_failed(const Applied& applied, std::uint16_t format) {
   if (applied.place.epoch == lockspaces_in_) return;
   for (const LockspaceSeen& last : lockspaces_before_) {
     const LockspaceSeen now = seen_in(applied, last.name);
@@ -95,8 +100,12 @@ void LockChecker::Impl::find_failed(const Applied& applied) {
         if (daemon.node == node) failure.daemon = daemon;
       }
       for (const auto& [other, earlier] : failed_members_) {
-        if (other.lockspace == last.name && other.node == node)
+        if (other.lockspace != last.name) continue;
+        if (other.node == node) {
           failure.earlier = std::max(failure.earlier, earlier.since);
+        } else if (format < kFormatOfMovedSessions) {
+          failure.other_nodes.push_back(other.node);
+        }
       }
       failed_members_.try_emplace(FailedMember{last.name, node, slot}, failure);
     }
@@ -182,7 +191,11 @@ std::optional<LockName> LockChecker::Impl::left_of(const FailedMember& member,
     const Processor at = session.served_before(since);
     const bool is_of_earlier_slot =
         at != failure.daemon && session.served_before(failure.earlier).node == member.node;
-    if (at.node == member.node && !is_of_earlier_slot) return name;
+    const bool is_of_other_node =
+        at != failure.daemon && std::ranges::any_of(session.served, [&](const auto& served) {
+          return served.first < since && contains(failure.other_nodes, served.second.node);
+        });
+    if (at.node == member.node && !is_of_earlier_slot && !is_of_other_node) return name;
   }
   return std::nullopt;
 }
