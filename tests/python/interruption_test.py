@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import dis
+import gc
 import itertools
 import os
 import sys
@@ -48,6 +49,7 @@ class Interrupter:
         """Returns the exception, whose traceback keeps all frames alive, or None if no instruction was left."""
         self.place = None
         sys._getframe().f_trace_opcodes = True  # Python 3.12 needs this before settrace().
+        gc.disable()  # It would close the generators of earlier rounds, and Python ignores any exception in a finalizer.
         sys.settrace(self.trace)
         try:
             call()
@@ -55,6 +57,7 @@ class Interrupter:
             return error
         finally:
             sys.settrace(None)
+            gc.enable()
         assert self.place is None, f"the exception at {self.place} was swallowed"
         return None
 
