@@ -109,6 +109,9 @@ class BarrierChecker::Impl {
     std::set<std::pair<SessionId, BarrierKey>> owed;
     std::map<base::Token, base::Token> rights;  // The last and the first token of each right.
     std::optional<bool> tells_late;             // Known from the first command on.
+
+    // The next cold start saves these times, because a paused node may still apply a time-out.
+    std::map<BarrierKey, TrueTime> opened;
   };
 
   // An arrival that has to be answered with a break.

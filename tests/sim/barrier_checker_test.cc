@@ -739,6 +739,22 @@ TEST_CASE("TMO: a time-out comes after the patience, by the fastest clock, if th
   }
 }
 
+TEST_CASE("TMO: a paused node may apply a time-out after a cold start of the others") {
+  for (const std::int64_t after : {99, 100}) {
+    BarrierConfig config = fixed(2);
+    config.patience = 100;
+    Scene scene(config);
+    scene.arrives_first(kA, 1, 7);
+    scene.checker.began_empty(2);
+    OrderedBarriers command;
+    command.timed_out = enter(7);
+    scene.now = ms(after);
+    const auto broken = Scene::outcome(enter(7), BarrierEnding::timed_out, {{kA, ""}});
+    scene.order(scene.ends(command, broken, {1}));
+    CHECK(scene.violated() == (after < 100 ? "TMO" : ""));
+  }
+}
+
 TEST_CASE("TMO: in a whole cluster a time-out comes") {
   BarrierConfig config = fixed(2);
   config.patience = 100;

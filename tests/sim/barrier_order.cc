@@ -92,6 +92,7 @@ void BarrierChecker::Impl::check_tokens(const Command& command) {
 // Numbers that nobody was told may come again: they were not covered by the records yet. Others
 // were, and a node that was paused may still tell them.
 void BarrierChecker::Impl::began_empty(std::uint64_t epoch) {
+  for (auto& [begun, table] : tables_) table.opened.insert(opened_.begin(), opened_.end());
   tables_[epoch];
   const auto untold = [this](BarrierGeneration generation) { return generation > last_told_; };
   untold_.insert(generations_.upper_bound(last_told_), generations_.end());
@@ -496,8 +497,9 @@ void BarrierChecker::Impl::judge_time_out(const Command& command, const BarrierN
   if (barrier.config.patience == 0) return wrong(command, "TMO", what + "has no patience to lose");
   const bool left = std::any_of(round.participants.begin(), round.participants.end(),
                                 [](const auto& one) { return one.second.request != RequestId{}; });
-  const auto opened = opened_.find(key);
-  if (!left || opened == opened_.end()) {
+  const auto& times = command.table.opened.contains(key) ? command.table.opened : opened_;
+  const auto opened = times.find(key);
+  if (!left || opened == times.end()) {
     return wrong(command, "TMO", what + "is timed out before anybody waits");
   }
   const base::Duration patience = std::chrono::milliseconds(barrier.config.patience);
