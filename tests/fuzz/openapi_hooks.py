@@ -54,10 +54,10 @@ def use_real_session(case, after_response):
     locks = [{"op": "lock", "lock": lock, "name": opened["secret"]} for lock in (2, 1)]
     send("POST", f"{path}/operations", headers, json={"operations": [*locks, {"op": "release", "lock": 2}]})
     if "/barriers/" in case.path and is_positive_number(number := case.path_parameters.get("lock")):
-        # A read of an unused number would wait for its arrival. So odd numbers get one, and even numbers get a lock.
-        operation = {"op": "lock"} if int(number) % 2 == 0 else {"op": "arrive", "parties": 1, "value": "a"}
-        send("POST", f"{path}/operations", headers,
-             json={"operations": [{**operation, "lock": int(number), "name": secrets.token_hex()}]})
+        # A read of an unused number would wait. So an odd number becomes that of an arrival, and an even one that of a lock.
+        arrival = {"op": "arrive", "lock": 3, "name": opened["secret"], "parties": 1, "value": "a"}
+        send("POST", f"{path}/operations", headers, json={"operations": [arrival]})
+        case.path_parameters["lock"] = 3 if int(number) % 2 else 1
     case.path_parameters["id"] = int(opened["id"])
     case.headers.update(headers)
     after_response.append(lambda *_, **__: send("DELETE", path, headers).close())
