@@ -51,6 +51,10 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GRE
   # These versions do not see that the destructor of dlm::Pages clears the pointer to it. GCC 12 keeps the warning.
   target_compile_options(ringlock_warnings INTERFACE -Wno-dangling-pointer)
 endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
+  # These versions warn about the unused error in a successful base::Result<void, int>. Older ones keep the warning.
+  target_compile_options(ringlock_warnings INTERFACE -Wno-maybe-uninitialized)
+endif()
 # Each new compiler has new warnings, and they must not stop a user's build. CI and the developers' presets turn this on.
 option(RINGLOCK_STRICT "Treat warnings as errors" OFF)
 if(RINGLOCK_STRICT)

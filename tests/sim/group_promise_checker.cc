@@ -143,9 +143,10 @@ void GroupPromiseChecker::on_control(const GroupStream& stream, const group::Mes
   if (bid->copy == group::Copy::none) return;
   auto& ranked = listener.ranked[bid->view];
   if (bid->rank) ranked.emplace_back(*bid->rank, position);
-  for (const auto& [rank, beaten] : ranked) {
-    const auto overrules = [&, &rank = rank, &beaten = beaten](const auto& other) {
-      return other.first > rank && other.second < beaten;
+  for (const auto& one : ranked) {
+    const group::StatePosition& beaten = one.second;
+    const auto overrules = [&](const auto& other) {
+      return other.first > one.first && other.second < beaten;
     };
     if (std::ranges::any_of(ranked, overrules))
       overruled_ = std::max(overruled_.value_or(beaten), beaten);
