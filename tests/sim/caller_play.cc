@@ -192,18 +192,18 @@ void CallerPlay::query(std::size_t node) {
 }
 
 void CallerPlay::judge(std::size_t node) {
-  using Kind = ClusterTokens::Decision::Kind;
+  using Verdict = ClusterTokens::Decision::Kind;
   Server& server = servers_[node];
   while (const auto decision = server.tokens.poll_decision()) {
     auto [hash, request] = server.calls.at(decision->call);
     server.calls.erase(decision->call);
     server.tokens.end(decision->call);
-    coverage_.add(decision->kind == Kind::accepted  ? "callers.accepted"
-                  : decision->kind == Kind::refused ? "callers.refused"
-                                                    : "callers.unavailable");
+    coverage_.add(decision->kind == Verdict::accepted  ? "callers.accepted"
+                  : decision->kind == Verdict::refused ? "callers.refused"
+                                                       : "callers.unavailable");
     request.cluster = machines_[node]->cluster();
-    if (decision->kind != Kind::unavailable)
-      checker_.answered(hash, request, decision->kind == Kind::accepted);
+    if (decision->kind != Verdict::unavailable)
+      checker_.answered(hash, request, decision->kind == Verdict::accepted);
   }
 }
 

@@ -581,7 +581,8 @@ RunOptions draw_backlogs(std::uint64_t seed) {
   o.workload = Workload::backlogs;
   constexpr Duration kSteps[] = {milliseconds(2), milliseconds(30), milliseconds(400)};
   o.backlogs.longest_step = kSteps[random.below(std::size(kSteps))];
-  o.backlogs.events_per_long_step = 1 + random.below(o.backlogs.longest_step / milliseconds(2));
+  o.backlogs.events_per_long_step =
+      1 + random.below(static_cast<std::uint64_t>(o.backlogs.longest_step / milliseconds(2)));
   o.backlogs.work_in_flight = 1 + random.below(4);
   o.backlogs.results_per_turn = 1 + random.below(4);
   return o;
