@@ -594,6 +594,11 @@ TEST_CASE("DTH: who comes late to what a death broke is told, once, and nobody e
   };
   const auto waits = [](Scene& scene) { scene.arrives_first(kC, 1, 8); };
   CHECK(violated(true, is_told(kC, 1, 8)) == "");
+  CHECK(violated(true, is_told(kC, 1, 7)).find("NER") != std::string::npos);
+  CHECK(violated(true, [&](Scene& scene) {
+          scene.checker.began_empty(2);  // No client has seen the number 7, so it may come again.
+          is_told(kC, 1, 7)(scene);
+        }) == "");
   CHECK(violated(true, waits).find("DTH") != std::string::npos);
   CHECK(violated(true, is_told(kA, 2, 8)).find("ONE") != std::string::npos);
   CHECK(violated(false, waits) == "");

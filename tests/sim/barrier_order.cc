@@ -308,6 +308,9 @@ void BarrierChecker::Impl::check_number(const Command& command, BarrierGeneratio
 }
 
 void BarrierChecker::Impl::on(Command& command, const StepEnded& ended) {
+  // A late arrival gets a new number, which a lost table may have used without reporting it.
+  if (command.comes_late && untold_.contains(ended.key.generation))
+    return tell_late(command, ended);
   if (const auto before = ended_.find(ended.key); before != ended_.end()) {
     // Told again, or told to the next participant.
     const auto request = before->second.requests.find(ended.session);
