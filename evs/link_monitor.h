@@ -85,6 +85,7 @@ class LinkMonitor {
     // slots before `slot_at`. Only the lowest `slots` bits are observations.
     std::uint64_t arrivals = 0;
     std::uint64_t delays = 0;  // These slots stayed empty although no heartbeat was lost.
+    std::uint64_t pauses = 0;  // These delays were too long for a node that is only busy.
     bool is_under_load = false;
     Duration slot_at{};
     std::int64_t slots = 0;

@@ -76,6 +76,7 @@ void Probation::review(Duration now, const LinkMonitor& links,
 
 // By default a node must be well for 0, 2, 8 and 10 s after its first, second, third and any later
 // relapse. The wait ends at the latest 10 s after it dropped out, so that a lease of 15 s survives.
+// That costs the ring a failure every 10 s, which it cannot afford for several independent nodes.
 Duration Probation::remaining(Duration now, const Record& record) const {
   Duration required = record.relapses < 2 ? Duration{} : config_.readmission_pause;
   for (std::uint32_t i = 1; i < record.relapses && required < config_.readmission_pause_max; ++i) {
@@ -83,7 +84,11 @@ Duration Probation::remaining(Duration now, const Record& record) const {
   }
   required = std::min(required, config_.readmission_pause_max);
   Duration end = record.well_since.value_or(now) + required;
-  if (!MUTANT("probation_outlasts_lease"))
+  const bool is_alone = std::ranges::none_of(records_, [&](const auto& other) {
+    return other.second.relapses >= 2 && other.second.dropped_at != record.dropped_at &&
+           !MUTANT("every_probation_is_cut_short");
+  });
+  if (is_alone && !MUTANT("probation_outlasts_lease"))
     end = std::min(end, record.dropped_at + config_.readmission_pause_max);
   return std::max(Duration{}, end - now);
 }

@@ -93,21 +93,29 @@ TEST_CASE("heartbeats that queued up during a pause count as one") {
   CHECK(mesh.at(1).status(mesh.now, base::NodeId{2}).loss_in_percent == 29);
 }
 
+// The loss that node 1 reports after node 2 has been late so many times.
+int loss_after_delays(int count, Duration delay, std::uint64_t packets) {
+  Mesh mesh(2);
+  mesh.beat(70);
+  for (int i = 0; i < count; ++i) {
+    mesh.now += delay;
+    mesh.beat(1);
+  }
+  for (int i = 0; i < 20; ++i) mesh.at(1).note_traffic(packets);
+  return mesh.at(1).status(mesh.now, base::NodeId{2}).loss_in_percent;
+}
+
 TEST_CASE("late heartbeats are excused only under load, and for a third of the time") {
-  const auto loss_percent = [](Duration pause, std::uint64_t packets) {
-    Mesh mesh(2);
-    mesh.beat(70);
-    for (int i = 0; i < 2; ++i) {
-      mesh.now += pause;
-      mesh.beat(5);
-    }
-    for (int i = 0; i < 20; ++i) mesh.at(1).note_traffic(packets);
-    return mesh.at(1).status(mesh.now, base::NodeId{2}).loss_in_percent;
-  };
-  CHECK(loss_percent(100ms, 5) == 6);
-  CHECK(loss_percent(100ms, 20) == 0);
-  CHECK(loss_percent(500ms, 20) == 0);
-  CHECK(loss_percent(550ms, 20) == 34);
+  CHECK(loss_after_delays(4, 40ms, 5) == 6);
+  CHECK(loss_after_delays(4, 40ms, 20) == 0);
+  CHECK(loss_after_delays(21, 40ms, 20) == 0);
+  CHECK(loss_after_delays(22, 40ms, 20) == 34);
+}
+
+TEST_CASE("load excuses one short pause, but no more") {
+  CHECK(loss_after_delays(1, 150ms, 20) == 0);
+  CHECK(loss_after_delays(2, 100ms, 20) == 6);
+  CHECK(loss_after_delays(1, 400ms, 20) == 12);
 }
 
 TEST_CASE("a link has recovered only if one outage explains its losses") {

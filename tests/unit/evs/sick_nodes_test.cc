@@ -343,6 +343,32 @@ TEST_CASE("each relapse makes the probation longer, and a healthy time resets it
   CHECK(ring.peer(1, 3).probation.value().relapses == 0);
 }
 
+TEST_CASE("a probation is cut short only if no other node keeps relapsing at other times") {
+  for (const bool together : {true, false}) {
+    CAPTURE(together);
+    WatchedRing ring(5);
+    ring.begin();
+    ring.keep_together({1, 2, 3});
+    for (const Duration absence : {500ms, 500ms, 500ms, 6000ms}) {
+      ring.time_until_whole();
+      ring.run_for(100ms);
+      if (together) {
+        ring.stop(5);
+      } else {
+        ring.drop_out(5);
+      }
+      ring.stop(4);
+      REQUIRE(ring.run_until([&] { return ring.formed({1, 2, 3}); }));
+      ring.run_for(absence);
+      ring.go_on(4);
+      ring.go_on(5);
+    }
+    const Duration took = ring.time_until_whole();
+    CHECK(took > (together ? 3s : 8s));
+    CHECK(took < (together ? 5s : 12s));
+  }
+}
+
 TEST_CASE("one pause is no relapse, however many of the old Joins the node reads") {
   for (const Number paused : {1u, 2u, 3u}) {
     for (const Duration buffered : {0ms, 450ms, 1000ms}) {
