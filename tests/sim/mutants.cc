@@ -417,8 +417,6 @@ constexpr Mutant kMutants[] = {
      "storage"},
     {"retention_agent_counts_as_node", "safety rule 104: fencing a node also covers its agents",
      "storage"},
-    {"retention_failure_stays_open", "safety rule 104: a confirmation covers later losses",
-     "storage"},
     {"retention_forgets_repairer", "safety rule 105: the locks of a dead repairer are freed",
      "storage"},
     {"retention_frees_at_close", "safety rule 101: a close after a loss frees the locks",
@@ -661,6 +659,9 @@ constexpr Mutant kRareMutants[] = {
     {"failure_hides_deadlock", "safety rule 126: a cycle through a failure never ends", "recovery"},
     {"withdrawal_completes_failure", "safety rule 126: a withdrawn request splits a failure",
      "recovery"},
+    // From format 13, rule 126 also prevents this.
+    {"retention_failure_stays_open", "safety rule 104: a confirmation covers later losses",
+     "storage"},
     {"retention_splits_at_close", "safety rule 126: the end of a session splits its failure",
      "storage"},
     {"retention_close_frees_rest", "safety rule 126: an orderly close frees the other locks"},
