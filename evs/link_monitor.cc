@@ -22,9 +22,8 @@ constexpr int kUsableArrivalsMin = 7;
 constexpr int kSlowingLossPercent = 10;
 constexpr int kDelayedSlotsMax = kHistorySlots / 3;
 
-// A silence of this length is a pause, and the gap in the grants counts as downtime.
+// Load does not excuse a silence of this length, because such a gap in the grants is downtime.
 constexpr Duration kPause = std::chrono::milliseconds(100);
-constexpr int kPausedSlotsMax = 3;
 
 // A ring is under load if it averages this many packets per heartbeat, over about so many of them.
 constexpr std::uint64_t kLoadedPackets = 12;
@@ -75,14 +74,11 @@ std::int64_t LinkMonitor::Peer::overdue_slots(Duration now) const {
 }
 
 // A busy node sends its heartbeats late. If that counted as a loss, the node with the most clients
-// would be blamed whenever load slows the whole ring. Load does not explain repeated pauses.
+// would be blamed whenever load slows the whole ring.
 std::uint64_t LinkMonitor::Peer::history(Duration now) const {
   const bool is_excused = is_under_load && std::popcount(delays) <= kDelayedSlotsMax &&
                           !MUTANT("late_heartbeats_count_as_loss");
-  const bool pauses_count =
-      std::popcount(pauses) > kPausedSlotsMax && !MUTANT("load_excuses_pauses");
-  const std::uint64_t excused = pauses_count ? delays & ~pauses : delays;
-  return aged(arrivals | (is_excused ? excused : 0), overdue_slots(now));
+  return aged(arrivals | (is_excused ? delays : 0), overdue_slots(now));
 }
 
 std::uint8_t LinkMonitor::Peer::loss_percent(Duration now) const {
@@ -121,10 +117,9 @@ LinkMonitor::Arrival LinkMonitor::take(Duration now, const HeartbeatMessage& hea
   // Heartbeats that queued up while this node was paused arrive together, and fill only one slot.
   if (const std::int64_t slots = new_life ? 1 : peer.slots_since(now); slots > 0) {
     const bool is_next = !new_life && heartbeat.number == previous.number + 1;
-    const std::uint64_t delay = is_next ? aged(1, slots) - 2 : 0;
+    const bool has_paused = now - peer.slot_at >= kPause && !MUTANT("load_excuses_pauses");
     peer.arrivals = aged(peer.arrivals, slots) | 1;
-    peer.delays = aged(peer.delays, slots) | delay;
-    peer.pauses = aged(peer.pauses, slots) | (now - peer.slot_at >= kPause ? delay : 0);
+    peer.delays = aged(peer.delays, slots) | (is_next && !has_paused ? aged(1, slots) - 2 : 0);
     peer.slots = std::min(kHistorySlots, peer.slots + slots);
     peer.slot_at = now;
   }

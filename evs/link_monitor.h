@@ -84,8 +84,7 @@ class LinkMonitor {
     // Time is divided into slots of the peer's interval. Bit i is set if a heartbeat arrived i
     // slots before `slot_at`. Only the lowest `slots` bits are observations.
     std::uint64_t arrivals = 0;
-    std::uint64_t delays = 0;  // These slots stayed empty although no heartbeat was lost.
-    std::uint64_t pauses = 0;  // These delays were too long for a node that is only busy.
+    std::uint64_t delays = 0;  // These slots stayed empty because a heartbeat was slightly late.
     bool is_under_load = false;
     Duration slot_at{};
     std::int64_t slots = 0;

@@ -112,9 +112,9 @@ TEST_CASE("late heartbeats are excused only under load, and for a third of the t
   CHECK(loss_after_delays(22, 40ms, 20) == 34);
 }
 
-TEST_CASE("load excuses one short pause, but no more") {
-  CHECK(loss_after_delays(1, 150ms, 20) == 0);
-  CHECK(loss_after_delays(2, 100ms, 20) == 6);
+TEST_CASE("load does not excuse a pause") {
+  CHECK(loss_after_delays(2, 49ms, 20) == 0);
+  CHECK(loss_after_delays(2, 50ms, 20) == 3);
   CHECK(loss_after_delays(1, 400ms, 20) == 12);
 }
 
