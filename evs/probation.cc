@@ -6,6 +6,13 @@
 
 namespace evs {
 
+namespace {
+
+// From this many relapses on, a node must wait although its links are good.
+constexpr std::uint32_t kWaitingRelapses = 2;
+
+}  // namespace
+
 void Probation::excuse(const Processor& processor) {
   excused_[processor.node] = processor.incarnation;
 }
@@ -78,17 +85,17 @@ void Probation::review(Duration now, const LinkMonitor& links,
 // relapse. The wait ends at the latest 10 s after it dropped out, so that a lease of 15 s survives.
 // That costs the ring a failure every 10 s, which it cannot afford for several independent nodes.
 Duration Probation::remaining(Duration now, const Record& record) const {
-  Duration required = record.relapses < 2 ? Duration{} : config_.readmission_pause;
+  Duration required = record.relapses < kWaitingRelapses ? Duration{} : config_.readmission_pause;
   for (std::uint32_t i = 1; i < record.relapses && required < config_.readmission_pause_max; ++i) {
     required *= 4;
   }
   required = std::min(required, config_.readmission_pause_max);
   Duration end = record.well_since.value_or(now) + required;
-  const bool is_alone = std::ranges::none_of(records_, [&](const auto& other) {
-    return other.second.relapses >= 2 && other.second.dropped_at != record.dropped_at &&
-           !MUTANT("every_probation_is_cut_short");
+  const bool others_relapse = std::ranges::any_of(records_, [&](const auto& other) {
+    return other.second.relapses >= kWaitingRelapses &&
+           other.second.dropped_at != record.dropped_at && !MUTANT("every_probation_is_cut_short");
   });
-  if (is_alone && !MUTANT("probation_outlasts_lease"))
+  if (!others_relapse && !MUTANT("probation_outlasts_lease"))
     end = std::min(end, record.dropped_at + config_.readmission_pause_max);
   return std::max(Duration{}, end - now);
 }
