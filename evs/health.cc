@@ -34,7 +34,8 @@ std::optional<Processor> Health::on_heartbeat_timeout(Instant now,
 
   const NodeMask alive = config_.mask_of(candidates_.alive());
   if ((std::exchange(alive_at_heartbeat_, alive) & ~alive) != 0) stall_budget_.forgive();
-  const std::vector<Processor> suspects = suspects_of_delay(now.boot, stalled);
+  const std::vector<Processor> suspects =
+      suspects_of_delay(now.boot, stall_budget_.has_unpaid_stall());
   join_repeated_ = false;
   if (suspects.empty()) {
     stall_budget_.refill();

@@ -1,6 +1,7 @@
 #include "evs/stall_budget.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/mutant.h"
 
@@ -9,7 +10,7 @@ namespace evs {
 namespace {
 
 // In the long run suspects may stall the ring for one part in this many. The samples see only about
-// a third of a stall that lasts two intervals, so this is far below the tenth that is promised.
+// half of a stall that lasts two intervals, so this is far below the tenth that is promised.
 constexpr int kRefillDivisor = 100;
 
 constexpr int kRelapseFactor = 3;
@@ -29,6 +30,13 @@ bool has_progressed(const StallBudget::Sample& then, const StallBudget::Sample& 
 }  // namespace
 
 bool StallBudget::is_stalled(Duration now, const Sample& sample) {
+  if (MUTANT("start_of_a_stall_is_free")) unpaid_.reset();
+  unpaid_ <<= 1;
+  unpaid_[0] = detect_stall(now, sample);
+  return unpaid_[0];
+}
+
+bool StallBudget::detect_stall(Duration now, const Sample& sample) {
   was_slow_ = slow_from_ && sample.delivered < *slow_from_ + kBusyPackets;
   slow_from_.reset();
   if (waiting_ && has_progressed(*waiting_, sample)) waiting_.reset();
@@ -59,7 +67,14 @@ Duration StallBudget::limit() const {
 }
 
 std::vector<Processor> StallBudget::charge(std::vector<Processor> suspects, bool relapsed) {
-  const Duration amount = (relapsed ? kRelapseFactor : 1) * config_.heartbeat_interval();
+  int intervals = 1;
+  if (unpaid_[0]) {
+    unpaid_.reset(0);  // The start of the stall waits, so that a silent node gets its full time.
+  } else {
+    intervals = std::max(1, static_cast<int>(std::exchange(unpaid_, {}).count()));
+  }
+  const Duration amount =
+      intervals * (relapsed ? kRelapseFactor : 1) * config_.heartbeat_interval();
   spent_ += amount;
   for (const Processor& suspect : suspects) {
     Duration& charged = charged_[suspect.node];
@@ -81,6 +96,7 @@ void StallBudget::refill() {
 
 void StallBudget::forgive() {
   spent_ = std::min(spent_, limit() / 2);
+  unpaid_.reset();
 }
 
 }  // namespace evs

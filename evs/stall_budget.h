@@ -2,6 +2,7 @@
 // heartbeat interval, so the path of messages pays nothing for it.
 #pragma once
 
+#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -29,7 +30,8 @@ class StallBudget {
     Duration round_trip{};  // The longest to any of the members.
   };
 
-  // Whether the ring has been stalled for longer than its round-trip times explain.
+  // Whether the ring has been stalled for longer than its round-trip times explain. Each call
+  // begins a new interval.
   bool is_stalled(Duration now, const Sample& sample);
 
   // A lossy member can slow every request down without ever stalling the ring for a whole interval.
@@ -41,9 +43,15 @@ class StallBudget {
   // interval that ended with the last call of is_stalled().
   bool was_slow() const { return was_slow_; }
 
-  // Charges these suspects for one interval of a stall, or for three if they have relapsed before.
-  // Once the budget is used up, it returns those that have been charged for a third of it. A node
-  // that has only just become a suspect may be at the healthy end of a new fault.
+  // Whether the ring was stalled in this interval or one of the four before it, and nobody has been
+  // charged for that. A paused node looks healthy for about 150 ms, so the cause of a short stall
+  // shows only after its end.
+  bool has_unpaid_stall() const { return unpaid_.any(); }
+
+  // Charges these suspects for this interval or, after a stall, for its unpaid intervals. The
+  // charge is tripled if they have relapsed before. Once the budget is used up, it returns those
+  // that have been charged for a third of it. A node that has only just become a suspect may be at
+  // the healthy end of a new fault.
   std::vector<Processor> charge(std::vector<Processor> suspects, bool relapsed);
 
   // An interval has passed without a charge.
@@ -53,6 +61,7 @@ class StallBudget {
   void forgive();
 
  private:
+  bool detect_stall(Duration now, const Sample& sample);
   Duration limit() const;
 
   const Config& config_;
@@ -63,6 +72,7 @@ class StallBudget {
   std::optional<Duration> recheck_at_;
   std::optional<Sequence> slow_from_;  // What had been delivered when a recheck failed.
   bool was_slow_ = false;
+  std::bitset<5> unpaid_;  // Bit 0 stands for this interval.
 };
 
 }  // namespace evs

@@ -227,6 +227,23 @@ TEST_CASE("short stalls that recur cost a node its place") {
         0);
 }
 
+TEST_CASE("short stalls are charged although the node looks healthy at the start of each") {
+  for (const auto& [period, is_removed] : {std::pair(4s, true), std::pair(15s, false)}) {
+    CAPTURE(period.count());
+    WatchedRing ring(3);
+    ring.begin();
+    ring.keep_together({1, 3});
+    for (int i = 0; i < 15; ++i) {
+      ring.pause(2);
+      ring.work_for(125ms, 1);
+      ring.resume(2);
+      ring.work_for(period, 1);
+    }
+    const auto removed = [&](Number at) { return ring.node(at).statistics().sick_nodes_removed; };
+    CHECK((removed(1) + removed(3) > 0) == is_removed);
+  }
+}
+
 TEST_CASE("a lossy node is removed if it delays many ring changes") {
   for (const bool inbound : {false, true}) {
     for (const bool loses_joins : {false, true}) {

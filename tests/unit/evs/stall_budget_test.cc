@@ -65,6 +65,29 @@ TEST_CASE_FIXTURE(Budget, "a new suspect does not pay for the stalls of another 
   CHECK(intervals_left(false) == 4);
 }
 
+TEST_CASE_FIXTURE(Budget, "a stall without suspects is charged soon after its end, or not at all") {
+  const auto stall_twice = [&] {
+    const Sequence start = sample.highest;
+    CHECK_FALSE(stalls_at(start, start + 1));
+    CHECK(stalls_at(start, start + 1));
+    CHECK(stalls_at(start, start + 1));
+    CHECK_FALSE(stalls_at(start + 1, start + 1));
+    CHECK(budget.has_unpaid_stall());
+  };
+  stall_twice();
+  for (int i = 0; i < 4; ++i) stalls_at(sample.highest, sample.highest);
+  CHECK_FALSE(budget.has_unpaid_stall());
+
+  stall_twice();
+  budget.forgive();
+  CHECK_FALSE(budget.has_unpaid_stall());
+
+  stall_twice();
+  CHECK(budget.charge({suspect}, false).empty());
+  CHECK_FALSE(budget.has_unpaid_stall());
+  CHECK(intervals_left(false) == 9);
+}
+
 TEST_CASE_FIXTURE(Budget, "the budget lasts 550 ms, and less after a failure or a relapse") {
   CHECK(intervals_left(false) == 11);
   budget.forgive();
