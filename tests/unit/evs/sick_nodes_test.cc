@@ -228,7 +228,7 @@ TEST_CASE("short stalls that recur cost a node its place") {
 }
 
 TEST_CASE("short stalls are charged although the node looks healthy at the start of each") {
-  for (const auto& [period, is_removed] : {std::pair(4s, true), std::pair(15s, false)}) {
+  for (const auto period : {4s, 15s}) {
     CAPTURE(period.count());
     WatchedRing ring(3);
     ring.begin();
@@ -240,7 +240,7 @@ TEST_CASE("short stalls are charged although the node looks healthy at the start
       ring.work_for(period, 1);
     }
     const auto removed = [&](Number at) { return ring.node(at).statistics().sick_nodes_removed; };
-    CHECK((removed(1) + removed(3) > 0) == is_removed);
+    CHECK((removed(1) + removed(3) > 0) == (period == 4s));
   }
 }
 
