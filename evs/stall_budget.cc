@@ -67,22 +67,21 @@ Duration StallBudget::limit() const {
 }
 
 std::vector<Processor> StallBudget::charge(std::vector<Processor> suspects, bool relapsed) {
-  int intervals = 1;
-  if (unpaid_[0]) {
-    unpaid_.reset(0);  // The start of the stall waits, so that a silent node gets its full time.
-  } else {
-    intervals = std::max(1, static_cast<int>(std::exchange(unpaid_, {}).count()));
-  }
-  const Duration amount =
-      intervals * (relapsed ? kRelapseFactor : 1) * config_.heartbeat_interval();
+  // The start of a stall is charged only after its end, so that a silent node gets its full time.
+  const auto late = unpaid_[0] ? 0 : static_cast<int>(std::exchange(unpaid_, {}).count());
+  unpaid_.reset(0);
+  const Duration interval = config_.heartbeat_interval();
+  const Duration amount = std::max(late, 1) * (relapsed ? kRelapseFactor : 1) * interval;
   spent_ += amount;
   for (const Processor& suspect : suspects) {
     Duration& charged = charged_[suspect.node];
     charged = std::min(charged + amount, limit());
   }
   if (spent_ < limit() || MUTANT("stalls_are_free")) return {};
+  // One short pause must not remove a node, so a late charge counts only at its next stall.
+  const Duration share = limit() / 3 + late * interval;
   std::erase_if(suspects, [&](const Processor& suspect) {
-    return charged_[suspect.node] < limit() / 3 && !MUTANT("new_suspect_pays_for_all");
+    return charged_[suspect.node] < share && !MUTANT("new_suspect_pays_for_all");
   });
   return suspects;
 }
