@@ -78,10 +78,10 @@ std::vector<Processor> StallBudget::charge(std::vector<Processor> suspects, bool
     charged = std::min(charged + amount, limit());
   }
   if (spent_ < limit() || MUTANT("stalls_are_free")) return {};
-  // One short pause must not remove a node, so a late charge counts only at its next stall.
-  const Duration share = limit() / 3 + late * interval;
+  // The ring runs again, and the fault may be over. A removal waits for the next stall.
+  if (late > 0 && !MUTANT("node_is_removed_after_the_stall")) return {};
   std::erase_if(suspects, [&](const Processor& suspect) {
-    return charged_[suspect.node] < share && !MUTANT("new_suspect_pays_for_all");
+    return charged_[suspect.node] < limit() / 3 && !MUTANT("new_suspect_pays_for_all");
   });
   return suspects;
 }

@@ -51,7 +51,7 @@ class StallBudget {
   // Charges these suspects for this interval or, after a stall, for its unpaid intervals. The
   // charge is tripled if they have relapsed before. Once the budget is used up, it returns those
   // that have been charged for a third of it. A node that has only just become a suspect may be at
-  // the healthy end of a new fault.
+  // the healthy end of a new fault. After a stall it returns nobody.
   std::vector<Processor> charge(std::vector<Processor> suspects, bool relapsed);
 
   // An interval has passed without a charge.
