@@ -77,13 +77,16 @@ std::vector<Processor> StallBudget::charge(std::vector<Processor> suspects, bool
     Duration& charged = charged_[suspect.node];
     charged = std::min(charged + amount, limit());
   }
-  if (spent_ < limit() || MUTANT("stalls_are_free")) return {};
   // The ring runs again, and the fault may be over. A removal waits for the next stall.
   if (late > 0 && !MUTANT("node_is_removed_after_the_stall")) return {};
-  std::erase_if(suspects, [&](const Processor& suspect) {
-    return charged_[suspect.node] < limit() / 3 && !MUTANT("new_suspect_pays_for_all");
-  });
+  std::erase_if(suspects, [&](const Processor& suspect) { return !is_used_up_by(suspect.node); });
   return suspects;
+}
+
+bool StallBudget::is_used_up_by(base::NodeId node) const {
+  const auto found = charged_.find(node);
+  if (spent_ < limit() || found == charged_.end() || MUTANT("stalls_are_free")) return false;
+  return found->second >= limit() / 3 || MUTANT("new_suspect_pays_for_all");
 }
 
 void StallBudget::refill() {
