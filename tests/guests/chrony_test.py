@@ -12,6 +12,7 @@ import time
 import pytest
 
 import client_packages
+import guest_image
 import harness as h
 import watchful_holders
 from agent_site import AgentSite
@@ -66,15 +67,21 @@ def drivers(tmp_path_factory):
             for language in LIBRARIES for version, root in roots.items()}
 
 
+@pytest.fixture(scope="module")
+def image():
+    """The image needs packages, so it is built before the test enters its network namespace."""
+    h.require_root("because it creates networks for virtual machines")
+    h.require_programs("qemu-system-x86_64", "mmdebstrap")
+    guest_image.image()
+
+
 @pytest.fixture
 def stack():
     with contextlib.ExitStack() as made:
         yield made
 
 
-def test_no_holder_overlaps_while_chrony_slows_its_clock(drivers, namespace, stack, tmp_path):
-    h.require_root("because it creates networks for virtual machines")
-    h.require_programs("qemu-system-x86_64", "mmdebstrap")
+def test_no_holder_overlaps_while_chrony_slows_its_clock(image, drivers, namespace, stack, tmp_path):
     lab = stack.enter_context(GuestLab({}, shares_host=True))
     lab.attach_host(HOST)
     [guest] = lab.boot(1)
