@@ -64,23 +64,12 @@ std::vector<Processor> Health::suspects_of_delay(Duration now, bool stalled) con
   // A node that has just returned loads the table, which by itself can stall a slow ring.
   std::erase_if(suspects,
                 [&](const Processor& one) { return links_.has_recovered(now, one.node); });
-  if (stalled) return suspects.empty() ? repeat_offenders(now) : suspects;
+  if (stalled) return suspects;
   std::erase_if(suspects, [&](const Processor& one) {
     const bool usable = links_.grade(now, config_.self, one.node) >= LinkGrade::usable;
     return !links_.is_lossy(now, one.node) || (usable && !join_repeated_);
   });
   return suspects;
-}
-
-// A short pause ends before the node becomes a suspect. If its earlier stalls have used up the
-// budget, one missing heartbeat is evidence enough.
-std::vector<Processor> Health::repeat_offenders(Duration now) const {
-  if (!links_.is_steady(now, config_.self) || MUTANT("short_pauses_never_remove")) return {};
-  std::vector<Processor> found = candidates_.alive();
-  std::erase_if(found, [&](const Processor& one) {
-    return !stall_budget_.is_used_up_by(one.node) || !links_.is_overdue(now, one.node);
-  });
-  return found;
 }
 
 // Some links lose only large datagrams. While the ring stalls, or another node could join it,

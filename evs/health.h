@@ -78,7 +78,6 @@ class Health {
 
  private:
   std::vector<Processor> suspects_of_delay(Duration now, bool stalled) const;
-  std::vector<Processor> repeat_offenders(Duration now) const;
   std::vector<Processor> accused_by(const JoinMessage& join) const;
   std::vector<Processor> members_to_reach(Duration now) const;
   bool has_dead_link_to_member(Duration now, base::NodeId outsider) const;

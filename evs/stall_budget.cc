@@ -77,16 +77,13 @@ std::vector<Processor> StallBudget::charge(std::vector<Processor> suspects, bool
     Duration& charged = charged_[suspect.node];
     charged = std::min(charged + amount, limit());
   }
-  // The ring runs again, and the fault may be over. A removal waits for the next stall.
-  if (late > 0 && !MUTANT("node_is_removed_after_the_stall")) return {};
-  std::erase_if(suspects, [&](const Processor& suspect) { return !is_used_up_by(suspect.node); });
+  if (spent_ < limit() || MUTANT("stalls_are_free")) return {};
+  // One short pause must not remove a node, so a late charge counts only at its next stall.
+  const Duration share = limit() / 3 + late * interval;
+  std::erase_if(suspects, [&](const Processor& suspect) {
+    return charged_[suspect.node] < share && !MUTANT("new_suspect_pays_for_all");
+  });
   return suspects;
-}
-
-bool StallBudget::is_used_up_by(base::NodeId node) const {
-  const auto found = charged_.find(node);
-  if (spent_ < limit() || found == charged_.end() || MUTANT("stalls_are_free")) return false;
-  return found->second >= limit() / 3 || MUTANT("new_suspect_pays_for_all");
 }
 
 void StallBudget::refill() {

@@ -44,18 +44,15 @@ class StallBudget {
   bool was_slow() const { return was_slow_; }
 
   // Whether the ring was stalled in this interval or one of the four before it, and nobody has been
-  // charged for that. A paused node looks healthy for up to 200 ms, so the cause of a short stall
+  // charged for that. A paused node looks healthy for about 150 ms, so the cause of a short stall
   // shows only after its end.
   bool has_unpaid_stall() const { return unpaid_.any(); }
 
   // Charges these suspects for this interval or, after a stall, for its unpaid intervals. The
   // charge is tripled if they have relapsed before. Once the budget is used up, it returns those
   // that have been charged for a third of it. A node that has only just become a suspect may be at
-  // the healthy end of a new fault. After a stall it returns nobody.
+  // the healthy end of a new fault.
   std::vector<Processor> charge(std::vector<Processor> suspects, bool relapsed);
-
-  // Whether the budget is used up, and a third of it has been charged to this node.
-  bool is_used_up_by(base::NodeId node) const;
 
   // An interval has passed without a charge.
   void refill();

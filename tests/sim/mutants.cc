@@ -767,8 +767,6 @@ constexpr Mutant kRareMutants[] = {
     {"late_heartbeats_count_as_loss", "the late heartbeats of a busy node count as lost"},
     {"load_excuses_pauses", "a node that pauses again and again stays in a loaded ring"},
     {"start_of_a_stall_is_free", "a node that pauses briefly every few seconds is never charged"},
-    {"node_is_removed_after_the_stall", "a node is removed from a ring that runs again"},
-    {"short_pauses_never_remove", "a node stays if each of its pauses ends before it is a suspect"},
     {"every_probation_is_cut_short", "several relapsing nodes each return after 10 s"},
     {"link_never_recovers", "a link counts as lossy after its only outage has ended"},
     {"recovery_waits_for_any_purge", "a slot waits for dead locks in unjoined lockspaces"},

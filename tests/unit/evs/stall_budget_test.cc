@@ -88,18 +88,15 @@ TEST_CASE_FIXTURE(Budget, "a stall without suspects is charged soon after its en
   CHECK(intervals_left(false) == 9);
 }
 
-TEST_CASE_FIXTURE(Budget, "a late charge removes no node before the next stall") {
+TEST_CASE_FIXTURE(Budget, "the late charge for its first stall does not remove a suspect") {
   CHECK(intervals_left(false) == 11);
   const Processor other{base::NodeId{2}, {}};
   for (const Sequence start : {0u, 1u}) {
     CHECK_FALSE(stalls_at(start, start + 1));
     for (int i = 0; i < 4; ++i) CHECK(stalls_at(start, start + 1));
     CHECK_FALSE(stalls_at(start + 1, start + 1));
-    CHECK(budget.charge({suspect, other}, false).empty());
+    CHECK(budget.charge({other}, false).size() == start);
   }
-  CHECK_FALSE(stalls_at(2, 3));
-  CHECK(stalls_at(2, 3));
-  CHECK(budget.charge({suspect, other}, false).size() == 2);
 }
 
 TEST_CASE_FIXTURE(Budget, "the budget lasts 550 ms, and less after a failure or a relapse") {
