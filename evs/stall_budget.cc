@@ -31,6 +31,9 @@ bool has_progressed(const StallBudget::Sample& then, const StallBudget::Sample& 
 
 bool StallBudget::is_stalled(Duration now, const Sample& sample) {
   if (MUTANT("start_of_a_stall_is_free")) unpaid_.reset();
+  // The ring has changed, so its present suspects need not have caused the earlier stalls.
+  if (std::exchange(ring_, sample.ring) != sample.ring && !MUTANT("new_ring_pays_for_old_stall"))
+    unpaid_.reset();
   unpaid_ <<= 1;
   unpaid_[0] = detect_stall(now, sample);
   return unpaid_[0];

@@ -43,9 +43,9 @@ class StallBudget {
   // interval that ended with the last call of is_stalled().
   bool was_slow() const { return was_slow_; }
 
-  // Whether the ring was stalled in this interval or one of the four before it, and nobody has been
-  // charged for that. A paused node looks healthy for about 150 ms, so the cause of a short stall
-  // shows only after its end.
+  // Whether this ring was stalled in this interval or one of the four before it, and nobody has
+  // been charged for that. A paused node looks healthy for up to 200 ms, so the cause of a short
+  // stall shows only after its end.
   bool has_unpaid_stall() const { return unpaid_.any(); }
 
   // Charges these suspects for this interval or, after a stall, for its unpaid intervals. The
@@ -73,6 +73,7 @@ class StallBudget {
   std::optional<Sequence> slow_from_;  // What had been delivered when a recheck failed.
   bool was_slow_ = false;
   std::bitset<5> unpaid_;  // Bit 0 stands for this interval.
+  RingId ring_;            // Of the last sample.
 };
 
 }  // namespace evs

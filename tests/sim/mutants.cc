@@ -767,6 +767,7 @@ constexpr Mutant kRareMutants[] = {
     {"late_heartbeats_count_as_loss", "the late heartbeats of a busy node count as lost"},
     {"load_excuses_pauses", "a node that pauses again and again stays in a loaded ring"},
     {"start_of_a_stall_is_free", "a node that pauses briefly every few seconds is never charged"},
+    {"new_ring_pays_for_old_stall", "a new ring removes a node for a stall of the old one"},
     {"every_probation_is_cut_short", "several relapsing nodes each return after 10 s"},
     {"link_never_recovers", "a link counts as lossy after its only outage has ended"},
     {"recovery_waits_for_any_purge", "a slot waits for dead locks in unjoined lockspaces"},

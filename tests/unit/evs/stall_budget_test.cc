@@ -83,6 +83,11 @@ TEST_CASE_FIXTURE(Budget, "a stall without suspects is charged soon after its en
   CHECK_FALSE(budget.has_unpaid_stall());
 
   stall_twice();
+  ++sample.ring.sequence;
+  stalls_at(sample.highest, sample.highest);
+  CHECK_FALSE(budget.has_unpaid_stall());
+
+  stall_twice();
   CHECK(budget.charge({suspect}, false).empty());
   CHECK_FALSE(budget.has_unpaid_stall());
   CHECK(intervals_left(false) == 9);
