@@ -163,13 +163,17 @@ void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, proto
   if (answer == protocol::Answer::granted) slot.loss.on_grant();
   reply.advice = advice;
   connections_.send(now, *slot.connection, reply);
-  if (const auto echo = slot.loss.echo_for_reminder(reply.note.echo)) {
-    protocol::State reminder;
-    reminder.primary = replica_.table() != nullptr;
-    reminder.generation = base::value(slot.generation);
-    reminder.note = {*echo, reply.note.remaining};  // It promises less than the reply.
-    tell(now, slot, reminder);
-  }
+  remind(now, slot, reply.note);
+}
+
+void Answers::remind(Instant now, const SessionSlot& slot, const protocol::LeaseNote& sent) {
+  const auto echo = slot.loss.echo_for_reminder(sent.echo);
+  if (!echo) return;
+  protocol::State reminder;
+  reminder.primary = replica_.table() != nullptr;
+  reminder.generation = base::value(slot.generation);
+  reminder.note = {*echo, sent.remaining};  // It promises less than the note that was sent.
+  tell(now, slot, reminder);
 }
 
 void Answers::welcome(Instant now, SessionSlot& slot) {
@@ -199,11 +203,13 @@ void Answers::tell_state(Instant now, ConnectionId id) {
   protocol::State state;
   state.primary = replica_.table() != nullptr;
   state.note.echo = connection->stamp;
-  if (SessionSlot* slot = connections_.slot_of(*connection)) {
+  SessionSlot* slot = connections_.slot_of(*connection);
+  if (slot != nullptr) {
     state.generation = base::value(slot->generation);
     state.note = note(now, *slot);
   }
   connections_.send(now, id, state);
+  if (slot != nullptr) remind(now, *slot, state.note);
 }
 
 void Answers::tell_states(Instant now) {

@@ -60,6 +60,7 @@ class Answers {
   base::Duration promise_during_load(Instant now, SessionSlot& slot);
   base::Duration extension_of(Instant now, const SessionSlot& slot) const;
   bool has_ended(const SessionSlot& slot) const;
+  void remind(Instant now, const SessionSlot& slot, const liblock::protocol::LeaseNote& sent);
 
   const SessionsConfig& config_;
   base::NodeId node_;

@@ -31,6 +31,7 @@ LossDetector::LossDetector(base::Instant now, const protocol::Welcome& welcome,
       margin_(margin),
       in_welcome_(welcome.note.echo + welcome.note.remaining),
       newest_deadline_(in_welcome_),
+      previous_keepalive_(welcome.note.echo),
       client_clock_(welcome.note.echo),
       own_clock_(now),
       may_hold_(welcome.resumed),
@@ -48,10 +49,12 @@ void LossDetector::on_note(base::Instant now, const protocol::LeaseNote& note) {
 }
 
 // The keep-alive follows a quarter of a lease after the echo. A third allows for a faster clock.
-std::optional<base::Instant> LossDetector::echo_for_reminder(base::Instant reply_echo) const {
+std::optional<base::Instant> LossDetector::echo_for_reminder(base::Instant echo) const {
   if (is_current_ || !may_hold_ || doubt_ || !lapse_.known() ||
-      -base::elapsed_at_most(*lapse_.known(), reply_echo) > lease_ / 3)
+      -base::elapsed_at_most(*lapse_.known(), echo) > lease_ / 3)
     return std::nullopt;
+  if (echo == lapse_.last_keepalive() && !MUTANT("loss_keepalive_proves_too_late"))
+    return previous_keepalive_;
   return MUTANT("loss_reply_postpones_proof") ? std::nullopt : lapse_.last_keepalive();
 }
 
@@ -72,6 +75,7 @@ void LossDetector::on_message(base::Instant now, const Message& message) {
                       ? message.stamp
                       : later_readings(client_time(now), message.stamp);
   own_clock_ = now;
+  if (!message.request) previous_keepalive_ = lapse_.last_keepalive().value_or(previous_keepalive_);
   const bool lapsed = lapse_.on_message(message.stamp, message.acknowledged, !message.request);
   if (message.all_answered && !message.has_locks) {
     may_hold_ = false;

@@ -32,9 +32,9 @@ class LossDetector {
   void on_reply(base::RequestId request) { lapse_.on_reply(request); }
   void on_grant() { may_hold_ = true; }  // Call it after the note of that grant.
 
-  // A reply postpones the client's next keep-alive. If that would put an old library in doubt, this
-  // returns the echo for a further note, which restores the earlier time.
-  std::optional<base::Instant> echo_for_reminder(base::Instant reply_echo) const;
+  // The echo of a note sets the time of the client's next keep-alive. If that time would put an old
+  // library in doubt, this returns an older echo for a further note.
+  std::optional<base::Instant> echo_for_reminder(base::Instant echo) const;
 
   // ---- What the client sends ----
 
@@ -76,6 +76,9 @@ class LossDetector {
   LapseDetector lapse_;
   base::Instant in_welcome_;
   base::Instant newest_deadline_;  // It is on the client's clocks, and may be unread.
+
+  // The stamp of the last keep-alive but one. Until there is one, this is the echo of the Welcome.
+  base::Instant previous_keepalive_;
 
   // A reading of the client's clocks, and of the daemon's at about the same moment.
   base::Instant client_clock_;

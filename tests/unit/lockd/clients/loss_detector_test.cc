@@ -89,6 +89,23 @@ TEST_CASE("loss: a request between two keep-alives does not put an old library i
   }
 }
 
+TEST_CASE("loss: short promises do not put an idle old library in doubt") {
+  for (Duration remaining = 550ms; remaining <= Conversation::kValid; remaining += 50ms) {
+    CAPTURE(remaining.count());
+    Conversation client;
+    const Duration end = client.time + 40s;
+    int keepalives = 0;
+    for (base::Instant echo = client.stamp(); client.time < end; ++keepalives) {
+      // The client's timer is 15 % slow.
+      client.keep_alive(std::max<Duration>(echo.boot + 460ms - client.stamp().boot, 1ms),
+                        remaining);
+      REQUIRE_FALSE(client.release_is_lost());
+      echo = client.detector.echo_for_reminder(client.stamp()).value_or(client.stamp());
+    }
+    CHECK(keepalives <= (remaining >= 1s ? 100 : 200));
+  }
+}
+
 TEST_CASE("loss: an exit is judged by the deadline that the client has certainly read") {
   Conversation client;
   client.detector.on_current_library();

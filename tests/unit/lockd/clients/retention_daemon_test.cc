@@ -58,6 +58,23 @@ struct RetainingRig : LeaseRig {
 
 namespace operations = liblock::operations;
 
+TEST_CASE("retaining: an old library near its deadline is told to renew again at once") {
+  RetainingRig rig;
+  Holder old{&rig.cluster.connect(0, 0)};
+  old.client->hello();
+  RightsRig::take(*old.client, "a");
+  LeaseRig::renew(old);
+  rig.cluster.pass(10ms);
+  const base::Duration remaining = LeaseRig::renew(old);
+  CHECK_FALSE(old.client->next<protocol::State>());
+
+  rig.cluster.pass(remaining - 100ms);
+  LeaseRig::renew(old);
+  const auto reminder = old.client->next<protocol::State>();
+  REQUIRE(reminder);
+  CHECK(reminder->note.echo.boot + reminder->note.remaining < old.deadline - remaining / 2);
+}
+
 TEST_CASE("retaining: CLOSE says how the session has ended") {
   RetainingRig rig;
   Client& client = *rig.hold(0, "a").client;
