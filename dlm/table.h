@@ -205,6 +205,11 @@ class Table {
   // Whether the session has a granted lock in this lockspace.
   bool holds_in(SessionId session, Bytes lockspace) const;
 
+  // Returns at most `most` waiting or converting locks whose owner has a granted lock in the
+  // lockspace, except those with NODLCKWT. It can visit all locks of the session.
+  std::vector<LockName> waits_of_holders_in(SessionId session, Bytes lockspace,
+                                            std::size_t most) const;
+
   // Of waiting and granted locks, in the order in which release_some would end them, at most
   // `most`.
   std::vector<LockView> locks_of(SessionId session, std::size_t most) const;

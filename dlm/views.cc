@@ -1,6 +1,7 @@
 // What people and the daemon read of a table.
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "dlm/table.h"
 
@@ -48,6 +49,29 @@ std::size_t Table::orphans_of(SessionId id) const {
 
 bool Table::holds_in(SessionId id, Bytes lockspace) const {
   return store_.holds_in(store_.find_session(id), store_.find_lockspace(lockspace));
+}
+
+std::vector<LockName> Table::waits_of_holders_in(SessionId id, Bytes lockspace,
+                                                 std::size_t most) const {
+  std::vector<LockName> found;
+  const Slot session = store_.find_session(id);
+  const Slot within = store_.find_lockspace(lockspace);
+  if (!store_.holds_in(session, within)) return found;
+  std::set<Slot> owners;
+  for (Slot at = store_.sessions()[session].granted.first; at != kNoSlot && found.size() < most;
+       at = store_.next_of_session(at)) {
+    const LockRecord& held = store_.locks()[at];
+    if (held.owner == kNoSlot) continue;
+    Slot wait = store_.owners()[held.owner].waits.first;
+    if (wait == kNoSlot || store_.resources()[held.resource].lockspace != within ||
+        !owners.insert(held.owner).second)
+      continue;
+    for (; wait != kNoSlot && found.size() < most; wait = store_.waits()[wait].in_owner.next) {
+      const LockRecord& lock = store_.locks()[store_.waits()[wait].lock];
+      if (!lock.has(base::lock_flag::no_deadlock_wait)) found.push_back({id, lock.acquired_by});
+    }
+  }
+  return found;
 }
 
 std::vector<LockView> Table::locks_of(SessionId id, std::size_t most) const {

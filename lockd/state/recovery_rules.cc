@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -48,21 +47,12 @@ void RecoveryRules::end_wait_of_failure(SessionId id, Effects& effects) {
 // The failure waits for its holder's other locks. If their owners wait too, they may be in a cycle
 // with it, which the search for deadlocks cannot see [safety rule 126].
 void RecoveryRules::end_waits_that_delay(const Failure& failure) {
-  const auto locks = locks_.locks_of(failure.holder, state_.limits().purge_step);
-  work_.hold_search += locks.size();
-  std::set<dlm::Owner> awaited;
-  for (const dlm::LockView& lock : locks) {
-    if (lock.granted && base::text_of(lock.on.lockspace) == failure.lockspace)
-      awaited.insert(lock.owner);
-  }
-  awaited.erase(dlm::Owner{});
-  for (const dlm::LockView& lock : locks) {
-    if (!lock.waiting || !awaited.contains(lock.owner) ||
-        (lock.flags & base::lock_flag::no_deadlock_wait) != 0)
-      continue;
+  work_.hold_search += locks_.count_of(failure.holder);
+  for (const dlm::LockName lock : locks_.waits_of_holders_in(
+           failure.holder, base::bytes_of(failure.lockspace), state_.limits().purge_step)) {
     // The wait may have ended with an earlier one.
-    if (const auto now = locks_.find(lock.lock); now && now->waiting)
-      locks_.cancel(lock.lock, dlm::Status::deadlock, changes_);
+    if (const auto now = locks_.find(lock); now && now->waiting)
+      locks_.cancel(lock, dlm::Status::deadlock, changes_);
   }
 }
 

@@ -19,8 +19,8 @@ struct CommandWork {
   // The rights and holds that a PUBLISH names, or the rights of the nodes that depart.
   std::uint64_t rights = 0;
 
-  // The most steps that a REVOKE walks in search of minimum holds, or a RESUME or the EXPIRE of a
-  // failure among the waits of a session.
+  // The most steps that a REVOKE walks in search of minimum holds, a RESUME among the waits of a
+  // session, or the EXPIRE of a failure among the locks of its holder.
   std::uint64_t hold_search = 0;
 
   // What the state contained before the command.

@@ -134,6 +134,38 @@ TEST_CASE_FIXTURE(AbortRig, "an owner that delays a repair for a whole lease sto
   CHECK(stage() == Stage::repair);
 }
 
+TEST_CASE_FIXTURE(AbortRig, "an owner that delays a repair is found among many locks and waits") {
+  const auto as_owner = [&](std::uint64_t owner, const std::string& name, Mode mode = Mode::ex,
+                            base::LockFlags flags = 0) {
+    liblock::operations::Acquire request{"disk", name, mode};
+    request.owner = dlm::Owner{owner};
+    request.flags = flags;
+    return ask(holder, request);
+  };
+  const Reply block = as_owner(2, "block");
+  const std::size_t many = state.limits().purge_step + 1;
+  SUBCASE("other owners hold many locks") {
+    for (std::size_t i = 0; i < many; ++i)
+      REQUIRE(as_owner(3, std::to_string(i)).status == Status::granted);
+  }
+  SUBCASE("many owners wait, and hold nothing") {
+    for (std::size_t i = 0; i < many; ++i)
+      REQUIRE(as_owner(3 + i, "block").status == Status::queued);
+  }
+  SUBCASE("the owner has many waits that are exempt from the detection") {
+    for (std::size_t i = 0; i < many; ++i) {
+      REQUIRE(as_owner(1, "block", Mode::ex, base::lock_flag::no_deadlock_wait).status ==
+              Status::queued);
+    }
+  }
+  const std::size_t harmless_waits = state.locks().waiters();
+  as_owner(1, "journal");
+  REQUIRE(as_owner(1, "block").status == Status::queued);
+  unlock(holder, block, kAborted | kMore);
+  let_time_pass();
+  CHECK(state.locks().waiters() == harmless_waits);
+}
+
 TEST_CASE_FIXTURE(AbortRig, "a recovery request passes waiters, but no lock [safety rule 128]") {
   lock_range(holder, {100, 200});
   close(holder, Close::Cause::exited);
