@@ -158,7 +158,7 @@ void CallerPlay::serve(std::size_t node) {
         std::min<std::size_t>(drawn_.size(), random_.chance(1, 2) ? 2 : drawn_.size()));
     const base::TokenHash& hash = drawn_[drawn_.size() - 1 - back].hash;
     const CallId call{++calls_};
-    server.calls[call] = {hash, place(node)};
+    server.calls.emplace(call, std::pair(hash, place(node)));
     server.tokens.ask(clock(node), call, hash);
   }
   server.tokens.handle_timeout(clock(node));

@@ -1,6 +1,5 @@
 #include "tests/sim/group_promise_checker.h"
 
-#include <ranges>
 #include <span>
 
 namespace sim {
@@ -236,7 +235,8 @@ void GroupPromiseChecker::keep(const GroupStream& stream, std::size_t position, 
       later.insert(stream.entries[i].message);
   }
   std::uint64_t messages = later.size();
-  for (const MessageIndex write : std::span(state).subspan(known) | std::views::reverse) {
+  for (std::size_t i = state.size(); i > known; --i) {
+    const MessageIndex write = state[i - 1];
     const group::StatePosition here{grants_[grant - 1].generation,
                                     later.contains(write) ? messages-- : 0};
     std::optional<group::StatePosition>& first = writes_[write].position;
