@@ -48,7 +48,7 @@ TEST_CASE_FIXTURE(Pair,
                   "a joiner gets the state as of its view and then exactly the later messages") {
   Program& joiner = add(&a);
   for (Program* one : {&a, &b, &joiner}) {
-    one->member.handle({}, Message{{}, false, false, false, false, {std::byte{'x'}}});
+    one->member.handle(now(), Message{{}, false, false, false, false, {std::byte{'x'}}});
   }
   b.send("y");
   run();
@@ -238,7 +238,7 @@ TEST_CASE_FIXTURE(Pair,
 TEST_CASE_FIXTURE(Pair, "a merge that breaks up before the choice gives the old state no quorum") {
   diverge();
   form_ring({&a, &b}, true);
-  a.member.handle({}, Message{{}, true, false, false, false, {}});
+  a.member.handle(now(), Message{{}, true, false, false, false, {}});
   form_ring({&a}, false);
   form_ring({&b}, false);
   run();
@@ -359,7 +359,7 @@ TEST_CASE_FIXTURE(Pair, "a state that is brought back waits for members with a n
   run(kTimeout);
   form_ring({&a}, true);
   a.send("y");
-  a.member.handle({}, Message{{}, true, false, false, false, {}});
+  a.member.handle(now(), Message{{}, true, false, false, false, {}});
   run();
   CHECK(a.all<Message>().at(0).transitional);
   SUBCASE("one returns") {
@@ -415,7 +415,8 @@ TEST_CASE_FIXTURE(Pair, "a flood during the wait for a silent minority does not 
   form_ring({&a, &b}, true);
   for (int i = 0; i < 5; ++i) {
     run(50ms);
-    b.member.handle({}, Message{{}, false, false, false, false, base::Buffer(kUnreadBytesMax / 4)});
+    b.member.handle(now(),
+                    Message{{}, false, false, false, false, base::Buffer(kUnreadBytesMax / 4)});
   }
   run(kTimeout / 2);
   CHECK(!b.member.end());
@@ -429,7 +430,7 @@ TEST_CASE_FIXTURE(Pair, "leaving fails if the program has not yet heard of a los
   a.member.leave();
   View last = *a.view;
   last.members.pop_back();
-  a.member.handle({}, std::make_shared<const View>(last));
+  a.member.handle(now(), std::make_shared<const View>(last));
   CHECK(a.member.end() == Error::disconnected);
 }
 
@@ -454,7 +455,7 @@ TEST_CASE_FIXTURE(Pair, "damaged control messages are counted and leave a curren
       bytes[random.below(bytes.size())] = static_cast<std::byte>(random.below(256));
       if (random.chance(1, 2)) bytes.resize(random.below(bytes.size()));
       for (Program* one : {&a, &b})
-        one->member.handle({}, Message{b.peer.id, false, false, false, true, bytes});
+        one->member.handle(now(), Message{b.peer.id, false, false, false, true, bytes});
     }
   }
   a.send("x");
