@@ -124,18 +124,22 @@ void Service::on_writable(ConnectionId connection) {
 }
 
 // A query must see the grants that other nodes have reported, so input waits until this node has
-// delivered all that it acknowledged as a passive member.
+// applied all that it acknowledged as a passive member.
+bool Service::is_behind() const {
+  return member_->node().is_behind() || !backlog_->empty();
+}
+
 void Service::note_client_traffic() {
   if (!passive_->on_traffic()) return;
   member_->set_passive(false);
-  if (!member_->node().is_behind()) return;
+  if (!is_behind()) return;
   scheduler_.set_paused(true);
   passive_->begin_wait(base::read_clocks().boot);
 }
 
 void Service::resume_clients() {
   const Instant now = base::read_clocks();
-  if (!passive_->try_end_wait(now.boot, member_->node().is_behind()))
+  if (!passive_->try_end_wait(now.boot, is_behind()))
     return wake_by(now, *passive_->wait_deadline());
   scheduler_.set_paused(false);
 }
@@ -157,8 +161,8 @@ void Service::before_waiting() {
   } else if (agents_ != nullptr) {
     flush();  // The links have output of their own.
   }
-  const bool has_work =
-      scheduler_.has_backlog() || !backlog_->empty() || daemon_->has_bulk_output();
+  const bool has_work = scheduler_.has_backlog() || !backlog_->empty() ||
+                        daemon_->has_bulk_output() || (passive_->wait_deadline() && !is_behind());
   wake_by(now, has_work ? now.boot : due_);
   if (may_poll_) poll_for_input();
 }
@@ -271,10 +275,10 @@ void Service::pump(Instant now) {
   unsettled_ = false;
   has_output_ = true;
   const evs::Node& node = member_->node();
-  const bool is_behind = !backlog_->empty();
-  if (is_behind) begin(Activity::deliveries);
+  const bool has_backlog = !backlog_->empty();
+  if (has_backlog) begin(Activity::deliveries);
   backlog_->finish_turn(now);
-  if (is_behind) now = base::read_clocks();
+  if (has_backlog) now = base::read_clocks();
   member_->set_congested(backlog_->is_congested(now));
   begin(Activity::results);
   backlog_->handle_evidence(

@@ -132,6 +132,7 @@ class Service : private evs::net::Member::Listener,
 
   base::Result<void, std::string> admit_agents(const Config& config);
   std::optional<Outgoing> poll_multicast(std::size_t room);
+  bool is_behind() const;
   void note_client_traffic();
   void resume_clients();
   void before_waiting();
