@@ -27,6 +27,13 @@ struct AbortRig : RetentionRig {
     request.recovery = recovery;
     return ask(by, request);
   }
+
+  Reply as_owner(std::uint64_t owner, const std::string& name, base::LockFlags flags = 0) {
+    liblock::operations::Acquire request{"disk", name, Mode::ex};
+    request.owner = dlm::Owner{owner};
+    request.flags = flags;
+    return ask(holder, request);
+  }
 };
 
 TEST_CASE_FIXTURE(AbortRig, "a failure waits for the last lock of its holder [safety rule 126]") {
@@ -115,11 +122,6 @@ TEST_CASE_FIXTURE(AbortRig,
 }
 
 TEST_CASE_FIXTURE(AbortRig, "an owner that delays a repair for a whole lease stops waiting") {
-  const auto as_owner = [&](std::uint64_t owner, const char* name) {
-    liblock::operations::Acquire request{"disk", name, Mode::ex};
-    request.owner = dlm::Owner{owner};
-    return ask(holder, request);
-  };
   const Reply journal = as_owner(1, "journal");
   const Reply block = as_owner(2, "block");
   REQUIRE(as_owner(1, "block").status == Status::queued);
@@ -135,13 +137,6 @@ TEST_CASE_FIXTURE(AbortRig, "an owner that delays a repair for a whole lease sto
 }
 
 TEST_CASE_FIXTURE(AbortRig, "an owner that delays a repair is found among many locks and waits") {
-  const auto as_owner = [&](std::uint64_t owner, const std::string& name, Mode mode = Mode::ex,
-                            base::LockFlags flags = 0) {
-    liblock::operations::Acquire request{"disk", name, mode};
-    request.owner = dlm::Owner{owner};
-    request.flags = flags;
-    return ask(holder, request);
-  };
   const Reply block = as_owner(2, "block");
   const std::size_t many = state.limits().purge_step + 1;
   SUBCASE("other owners hold many locks") {
@@ -154,8 +149,7 @@ TEST_CASE_FIXTURE(AbortRig, "an owner that delays a repair is found among many l
   }
   SUBCASE("the owner has many waits that are exempt from the detection") {
     for (std::size_t i = 0; i < many; ++i) {
-      REQUIRE(as_owner(1, "block", Mode::ex, base::lock_flag::no_deadlock_wait).status ==
-              Status::queued);
+      REQUIRE(as_owner(1, "block", base::lock_flag::no_deadlock_wait).status == Status::queued);
     }
   }
   const std::size_t harmless_waits = state.locks().waiters();
