@@ -241,6 +241,7 @@ bool World::on_places(lockd::ConnectionId connection,
 void World::activated(const lockd::Epoch& epoch, const std::vector<base::Processor>& members,
                       const std::vector<base::Processor>& holders, const lockd::Activate& activate,
                       const evs::Configuration& configuration) {
+  machines_[acting_]->note_activation();
   const Uncounted checking;
   Activation told;
   temptation_ = 12;

@@ -50,10 +50,9 @@ void WorkChecker::end_command(std::uint64_t records) {
 void WorkChecker::end_turn(base::Instant now, const lockd::Daemon& daemon) {
   const lockd::Replica& replica = daemon.replica();
   const lockd::ReplicaStatistics& counts = replica.statistics();
-  const Stage stage{
-      replica.phase(), replica.table_version(),
-      counts.activations_in_transition + counts.saved_tables_used + counts.snapshots_served,
-      daemon.clients().may_tell(now), daemon.has_dismissed_clients()};
+  const Stage stage{replica.phase(), replica.table_version(),
+                    activations_ + counts.snapshots_served, daemon.clients().may_tell(now),
+                    daemon.has_dismissed_clients()};
   // The chunks that were under way are still delivered while the ring changes.
   is_loading_ = replica.phase() == lockd::ReplicaPhase::loading ||
                 (is_loading_ && replica.phase() == lockd::ReplicaPhase::inactive);
