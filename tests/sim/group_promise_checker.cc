@@ -1,7 +1,5 @@
 #include "tests/sim/group_promise_checker.h"
 
-#include <span>
-
 namespace sim {
 
 // ---- The table ----
