@@ -136,6 +136,21 @@ TEST_CASE_FIXTURE(AbortRig, "an owner that delays a repair for a whole lease sto
   CHECK(stage() == Stage::repair);
 }
 
+TEST_CASE_FIXTURE(AbortRig, "an owner that delays a repair loses its conversion, not its lock") {
+  const Reply block = as_owner(2, "block");
+  liblock::operations::Acquire request{"disk", "block", Mode::nl};
+  request.owner = dlm::Owner{1};
+  const Reply converting = ask(holder, request);
+  as_owner(1, "journal");
+  REQUIRE(ask(holder, liblock::operations::Convert{converting.request, Mode::ex}).status ==
+          Status::queued);
+  unlock(holder, block, kAborted | kMore);
+  CHECK(state.locks().waiters() == 1);
+  let_time_pass();
+  CHECK(state.locks().waiters() == 0);
+  CHECK(unlock(holder, converting, kMore) == Status::released);
+}
+
 TEST_CASE_FIXTURE(AbortRig, "an owner that delays a repair is found among many locks and waits") {
   const Reply block = as_owner(2, "block");
   const std::size_t many = state.limits().purge_step + 1;
