@@ -231,10 +231,14 @@ bool Health::ignores(Duration now, base::NodeId node) const {
 }
 
 // The members of another ring may join only together. If the wait after one failed merge made the
-// next one fail, they would take turns on probation for ever.
+// next one fail, they would take turns on probation for ever. A ring that has lost its majority
+// needs every node, even before it has declared the silent members failed.
 bool Health::refuses_in_gather(Duration now, base::NodeId node) const {
+  const NodeMask living = links_.heard(now) | config_.mask_of(self_.node);
+  const bool is_needed = !config_.is_majority(living & config_.mask_of(ring_->members)) &&
+                         !MUTANT("dead_majority_enforces_probation");
   const bool may_join_early =
-      probation_.waits_after_failed_merge(node) && !MUTANT("probations_alternate");
+      is_needed || (probation_.waits_after_failed_merge(node) && !MUTANT("probations_alternate"));
   return (on_probation(now, node) && !may_join_early) || has_dead_link_to_member(now, node);
 }
 

@@ -355,6 +355,8 @@ constexpr Mutant kMutants[] = {
     {"all_suspects_fail", "a stall removes every suspect, not only those with the worst links",
      "staged"},
     {"probation_without_majority", "a ring without a majority keeps nodes on probation", "staged"},
+    {"dead_majority_enforces_probation", "a member rejects the nodes that could restore a majority",
+     "staged"},
     {"bad_link_is_admitted", "a node with one lossy link returns and displaces the other end",
      "staged"},
     {"shared_loss_has_a_culprit", "a node is removed although all links are as bad as its own",

@@ -619,6 +619,16 @@ TEST_CASE("a ring without a majority admits a node on probation at once") {
   ring.run_for(1s);
   REQUIRE(ring.peer(1, 3).probation.value().remaining > 5s);
   ring.kill(2);
+  SUBCASE("the node is there when the majority is lost") {
+    ring.keep_together({1, 3});
+  }
+  SUBCASE("the node drops out of that round, and returns later") {
+    REQUIRE(ring.run_until([&] { return ring.node(3).state() != NodeState::operational; }));
+    ring.run_for(50ms);
+    ring.stop(3);
+    REQUIRE(ring.run_until([&] { return ring.formed({1}); }));
+    ring.go_on(3);
+  }
   CHECK(ring.run_until([&] { return ring.formed({1, 3}); }, 1s));
 }
 
