@@ -33,7 +33,10 @@ std::optional<Processor> Health::on_heartbeat_timeout(Instant now,
   probation_.review(now.boot, links_, ring_->members, members_to_reach(now.boot));
 
   const NodeMask alive = config_.mask_of(candidates_.alive());
-  if ((std::exchange(alive_at_heartbeat_, alive) & ~alive) != 0) stall_budget_.forgive();
+  if ((std::exchange(alive_at_heartbeat_, alive) & ~alive) != 0) {
+    stall_budget_.forgive();
+    last_failure_at_ = now.boot;
+  }
   const std::vector<Processor> suspects =
       suspects_of_delay(now.boot, stall_budget_.has_unpaid_stall());
   join_repeated_ = false;
@@ -100,8 +103,14 @@ bool Health::is_distant() const {
 
 bool Health::fail_silent_nodes(Duration now) {
   if (!protects_majority() || MUTANT("distant_ring_waits_for_dead_node")) return false;
-  const Duration limit = silence_limit(config_, links_.rotation(ring_->members));
-  if (limit == silence_limit(config_, {})) return false;  // The ordinary time-outs apply.
+  const Duration timeouts = silence_limit(config_, {});
+  // The leases would not outlast several failures in a row if each of them got the full time.
+  constexpr int kSilentIntervals = 4;
+  const bool follows_failure = last_failure_at_ && now - *last_failure_at_ < timeouts &&
+                               !MUTANT("each_failure_gets_full_time");
+  const Duration limit = follows_failure ? kSilentIntervals * config_.heartbeat_interval()
+                                         : silence_limit(config_, links_.rotation(ring_->members));
+  if (limit == timeouts) return false;  // The ordinary time-outs apply.
   const Core core = find_core(now);
   if (!core.exists()) return false;
   const std::vector<Candidate> before = candidates_.sets();

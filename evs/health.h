@@ -49,8 +49,8 @@ class Health {
   bool protects_majority() const { return config_.uses_heartbeats() && has_majority(); }
   bool is_distant() const;
 
-  // Fails the candidates that a distant ring cannot wait for any longer. Returns whether any
-  // failed.
+  // Fails the candidates that a distant ring, or one that has just lost a node, cannot wait for any
+  // longer. Returns whether any failed.
   bool fail_silent_nodes(Duration now);
 
   Core find_core(Duration now) const;
@@ -96,6 +96,7 @@ class Health {
   Probation probation_;
   StallBudget stall_budget_;
   StallBudget::Sample sampled_;
+  std::optional<Duration> last_failure_at_;
   Deadline heartbeat_at_;
   Deadline closed_until_;            // A distant ring that has just formed admits no node.
   NodeMask alive_at_heartbeat_ = 0;  // The candidates that had not failed then.

@@ -355,6 +355,7 @@ constexpr Mutant kMutants[] = {
     {"all_suspects_fail", "a stall removes every suspect, not only those with the worst links",
      "staged"},
     {"probation_without_majority", "a ring without a majority keeps nodes on probation", "staged"},
+    {"each_failure_gets_full_time", "successive failures add up to more than a lease", "onset"},
     {"dead_majority_enforces_probation", "a member rejects the nodes that could restore a majority",
      "staged"},
     {"bad_link_is_admitted", "a node with one lossy link returns and displaces the other end",

@@ -535,6 +535,21 @@ TEST_CASE("outside nodes do not displace a member of a healthy majority while it
   }
 }
 
+TEST_CASE("a ring that has just lost a node waits only briefly for the next silent one") {
+  for (const Duration delay : {0ms, 1000ms}) {
+    CAPTURE(delay.count());
+    WatchedRing ring(5);
+    ring.begin();
+    ring.keep_together({1, 2, 3});
+    ring.kill(5);
+    REQUIRE(ring.run_until([&] { return ring.formed({1, 2, 3, 4}); }));
+    ring.run_for(delay);
+    ring.stop(4);
+    ring.form_anew(1);
+    CHECK(ring.run_until([&] { return ring.formed({1, 2, 3}); }, 280ms) == (delay == 0ms));
+  }
+}
+
 TEST_CASE("a forming ring admits a node whose only dead link leads to a dead member") {
   WatchedRing ring(5);
   const std::vector<Number> members = {1, 2, 3, 4};
