@@ -112,6 +112,10 @@ class BarrierChecker::Impl {
 
     // The next cold start saves these times, because a paused node may still apply a time-out.
     std::map<BarrierKey, TrueTime> opened;
+
+    // The times at which the order opened each step. They ignore a step that a node opened after it
+    // was cut off, because the other nodes start no timer for it.
+    std::map<BarrierKey, TrueTime> waits_since;
   };
 
   // An arrival that has to be answered with a break.

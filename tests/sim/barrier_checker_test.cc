@@ -782,6 +782,24 @@ TEST_CASE("TMO: in a whole cluster a time-out comes") {
   }
 }
 
+TEST_CASE("TMO: a step that only a cut-off node has opened need not time out") {
+  BarrierConfig config = fixed(2);
+  config.two_steps = true;
+  config.patience = 100;
+  Scene scene(config);
+  scene.checker.whole(ms(0));
+  scene.arrives_first(kA, 1, 7, "a");
+  scene.order(scene.ends(scene.requests(kB, scene.arrival(1, "b")), kBoth, {1, 1}), kP2);
+  scene.checker.opened(scene.now, leave(7));
+  scene.now = ms(3000);
+  scene.order({});
+  scene.order(scene.opens(scene.requests(kA, scene.leaving(2, 7)), leave(7)));
+  CHECK(scene.violated() == "");
+  scene.now = ms(6000);
+  scene.order({});
+  CHECK(scene.violated() == "TMO");
+}
+
 TEST_CASE("CFG: a barrier is there until it is deleted, and as it was made") {
   BarrierConfig config = fixed(2);
   Scene scene(config);

@@ -280,6 +280,7 @@ void BarrierChecker::Impl::take_withdrawal(Command& command, Barrier& barrier,
 }
 
 void BarrierChecker::Impl::on(Command& command, const StepOpened& opened) {
+  command.table.waits_since.try_emplace(opened.key, command.applied.at);
   if (opened.key.step == BarrierStep::leave) return;
   const auto at = command.table.barriers.find(command.opening);
   if (at == command.table.barriers.end() || !at->second.entering) {
@@ -567,8 +568,8 @@ void BarrierChecker::Impl::check_patience(const Command& command) {
     if (barrier.config.patience == 0) continue;
     const auto check = [&](const std::optional<Round>& round, BarrierStep step) {
       if (!round) return;
-      const auto opened = opened_.find({round->generation, step});
-      if (opened == opened_.end()) return;
+      const auto opened = command.table.waits_since.find({round->generation, step});
+      if (opened == command.table.waits_since.end()) return;
       const TrueTime since = std::max(opened->second, *whole_since_);
       const TrueTime most = 2 * std::chrono::milliseconds(barrier.config.patience) + kGrace;
       if (command.applied.at - since <= most) return;
