@@ -158,7 +158,7 @@ TEST_CASE("the daemon hears whether the program has made a call") {
   REQUIRE(comes([&] { return daemon.silent_keepalives() > 2; }));
   const std::uint64_t heard = daemon.keepalives() - daemon.silent_keepalives();
   REQUIRE(comes([&] {
-    CHECK(lock_is_held(client.get(), &grant) == 1);
+    REQUIRE(lock_is_held(client.get(), &grant) == 1);
     return daemon.keepalives() - daemon.silent_keepalives() > heard + 2;
   }));
 }
@@ -263,6 +263,7 @@ TEST_CASE("who was stopped for longer than his lease sees the loss before anythi
     if (lock_release(client, &grant) != LOCK_ERROR_LOST) end_process(6);
     end_process(0);
   });
+  ::close(ready[1]);  // The read below must end if the child fails.
   FakeDaemon daemon;
   daemon.lease_ns = kShortLease;
   child.begin(daemon);
@@ -275,7 +276,7 @@ TEST_CASE("who was stopped for longer than his lease sees the loss before anythi
   CHECK(::write(go_on[1], &word, 1) == 1);
   ::kill(child.pid, SIGCONT);
   CHECK(status_of(child.pid) == 0);
-  for (const int fd : {ready[0], ready[1], go_on[0], go_on[1]}) ::close(fd);
+  for (const int fd : {ready[0], go_on[0], go_on[1]}) ::close(fd);
 }
 
 TEST_CASE("a fork leaves the lock with the parent") {
