@@ -1,6 +1,7 @@
 // Short histories for those properties of groups that no mutant violates first, or often.
 #include <doctest/doctest.h>
 
+#include "tests/sim/group_promise_checker.h"
 #include "tests/sim/group_state_checker.h"
 
 namespace sim {
@@ -96,6 +97,34 @@ TEST_CASE_FIXTURE(TwoMembers, "members that have received different messages are
   deliver_marked(a, send(a));
   install(6, {&a, &b}, 0);
   CHECK(verdict() == "group SIDE");
+}
+
+TEST_CASE_FIXTURE(TwoMembers, "a copy stays listed if only a minority has removed it") {
+  GroupPromiseChecker promise(run, streams);
+  const auto apply = [&](std::uint64_t epoch, std::vector<CopyRecord::Entry> entries) {
+    OrderedCopies command;
+    command.epoch = epoch;
+    std::get<1>(command.place) = entries.size();
+    command.record.entries = std::move(entries);
+    promise.applied(command);
+    ++time;
+  };
+  CopyRecord::Entry entry;
+  entry.copy = 5;
+  promise.start(0, entry.copy, {});
+  promise.activated(1, std::nullopt);
+  apply(1, {entry});
+  SUBCASE("before the majority begins its epoch") {
+    apply(1, {});
+    promise.activated(2, 1);
+  }
+  SUBCASE("afterwards") {
+    promise.activated(2, 1);
+    apply(1, {});
+  }
+  CHECK(promise.has_missed_copy({}, run.now()));
+  apply(2, {});
+  CHECK_FALSE(promise.has_missed_copy({}, run.now()));
 }
 
 TEST_CASE_FIXTURE(TwoMembers, "even marked messages have one order") {

@@ -11,7 +11,10 @@ void GroupPromiseChecker::activated(std::uint64_t epoch, std::optional<std::uint
   for (auto& [program, keeper] : keepers_) {
     if (keeper.listed_until && keeper.removed_in == donor) keeper.listed_until = Duration::max();
   }
-  if (donor) return;
+  if (donor) {
+    succeeded_epochs_.insert(*donor);
+    return;
+  }
   before_cold_start_ = grants_.size();
   if (has_keeper()) run_.count("cold_start_with_keepers");
 }
@@ -26,7 +29,8 @@ void GroupPromiseChecker::applied(const OrderedCopies& command) {
   for (auto& [program, keeper] : keepers_) {
     if (record.lists(keeper.copy)) {
       keeper.listed_until = Duration::max();
-    } else if (keeper.listed_until == Duration::max()) {
+    } else if (keeper.listed_until == Duration::max() &&
+               !succeeded_epochs_.contains(command.epoch)) {
       keeper.listed_until = run_.now();
       keeper.removed_in = command.epoch;
     }
