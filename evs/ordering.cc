@@ -46,7 +46,11 @@ void Ordering::visit(Instant now, TokenMessage token) {
 }
 
 void Ordering::release(Instant now, TokenMessage token) {
-  Allowance left = tokens_.allowance(ring_, pass_, token);
+  // Without a share for each member, a few bulk senders could keep the whole rotation window.
+  const auto members = static_cast<std::uint32_t>(ring_.size());
+  const std::uint32_t share =
+      MUTANT("bulk_senders_keep_window") ? 0 : std::max(tokens_.windows().rotation() / members, 1U);
+  Allowance left = tokens_.allowance(ring_, pass_, token, share);
   const std::uint32_t allowed = left.packets;
   tokens_.answer_requests(ring_, token, left);
   std::size_t repeated = allowed - left.packets;

@@ -88,7 +88,7 @@ std::size_t TokenHandler::request_missing(const Ring& ring, TokenMessage& token,
 // Flow control [Totem95 section 4]. What bounds memory is asked of new numbers only: what is
 // missing must be sent again just when everybody waits for it.
 Allowance TokenHandler::allowance(const Ring& ring, const TokenPass& pass,
-                                  const TokenMessage& token) const {
+                                  const TokenMessage& token, std::uint32_t share) const {
   const std::uint32_t others =
       token.rotation_packets - std::min(token.rotation_packets, pass.packets_sent);
   const std::uint32_t rotation = windows_.rotation() - std::min(windows_.rotation(), others);
@@ -97,7 +97,7 @@ Allowance TokenHandler::allowance(const Ring& ring, const TokenPass& pass,
       config_.outstanding_max - std::min<std::uint64_t>(config_.outstanding_max, outstanding);
   // Never the least in a sound ring: see Ring's constructor.
   const std::uint64_t room = ring.store.limit() - std::min(ring.store.limit(), token.sequence);
-  const std::uint32_t packets = std::min(windows_.personal(), rotation);
+  const std::uint32_t packets = std::min(windows_.personal(), std::max(rotation, share));
   const auto new_ones =
       static_cast<std::uint32_t>(std::min<std::uint64_t>({packets, numbers, room}));
   return {MUTANT("repairs_need_numbers") ? new_ones : packets, new_ones};

@@ -27,7 +27,9 @@ class TokenHandler {
   void refuse(const Ring& ring, const TokenPass& pass, base::NodeId from,
               const TokenMessage& token);
   void accept(Instant now, Ring& ring, TokenPass& pass, const TokenMessage& token);
-  Allowance allowance(const Ring& ring, const TokenPass& pass, const TokenMessage& token) const;
+  // The rotation window does not reduce the result below `share`.
+  Allowance allowance(const Ring& ring, const TokenPass& pass, const TokenMessage& token,
+                      std::uint32_t share = 0) const;
   void answer_requests(const Ring& ring, TokenMessage& token, Allowance& left);
   Buffer number_packet(Ring& ring, TokenMessage& token, PacketMessage packet);
   std::size_t request_missing(const Ring& ring, TokenMessage& token, Sequence up_to);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include "base/mutant.h"
 
@@ -34,17 +35,36 @@ Windows::Windows(const Config& config)
       personal_max_(config.personal_window * config.window_growth),
       token_copies_max_(config.token_copies_max),
       rotation_max_(config.token_timeout / 2),
+      queueing_max_(config.heartbeat_interval() * 3 / 4),
       personal_(config.personal_window) {}
 
 void Windows::begin_ring() {
   undo_growth();
   doubles_ = true;
+  shortest_rotation_ = Duration::max();
 }
 
 void Windows::undo_growth() {
   if (MUTANT("large_windows_outlast_a_slow_link")) return;
   personal_ = std::min(personal_, personal_begin_);
   probed_at_ = std::min(probed_at_, personal_begin_);
+}
+
+// On a slow link, heartbeats wait behind the packets of a visit, so a busy sender would look
+// unhealthy. A single long rotation can be a pause, and is ignored.
+void Windows::limit_queueing(std::uint64_t numbered, Duration took) {
+  shortest_rotation_ = std::min(shortest_rotation_, took);
+  const Duration queueing = took - shortest_rotation_;
+  if (queueing <= queueing_max_ || MUTANT("packets_hold_up_heartbeats")) {
+    was_queueing_ = false;
+  } else if (personal_ == personal_min_) {
+    // Smaller windows have not helped, so the path itself has become longer.
+    if (busy(numbered) && !MUTANT("longer_path_keeps_windows_small")) shortest_rotation_ = took;
+  } else if (numbered > personal_min_ && std::exchange(was_queueing_, !was_queueing_)) {
+    const auto fitting = static_cast<std::uint32_t>(personal_ * queueing_max_ / queueing);
+    personal_ = std::max(std::min(fitting, personal_ / 2), personal_min_);
+    doubles_ = false;
+  }
 }
 
 void Windows::after_visit(std::uint64_t numbered, std::uint64_t repeated, Duration took,
@@ -55,6 +75,7 @@ void Windows::after_visit(std::uint64_t numbered, std::uint64_t repeated, Durati
     undo_growth();
     doubles_ = false;
   }
+  limit_queueing(numbered, took);
   if (busy(numbered)) {
     ++busy_rotations_;
     busy_ += is_distant_ ? took - std::min(took, distance) : took;

@@ -1,7 +1,7 @@
 // How many packets a member may send in a visit, how many all may send in a rotation, and how many
 // leave after the token: the configured windows, more of all three while rotations are short, and
-// less while sending more only makes more packets get lost. Pure counting; what a window limits is
-// docs/internals/protocol.md, "Flow control".
+// less while sending more only makes more packets get lost or queue. Pure counting; what a window
+// limits is docs/internals/protocol.md, "Flow control".
 #pragma once
 
 #include <algorithm>
@@ -47,6 +47,7 @@ class Windows {
   void after_sample(Share loss);
   void grow(Share loss);
   void undo_growth();
+  void limit_queueing(std::uint64_t numbered, Duration took);
 
   std::uint32_t personal_begin_;
   std::uint32_t rotation_begin_;
@@ -55,6 +56,7 @@ class Windows {
   std::uint32_t personal_max_;
   std::uint32_t token_copies_max_;
   Duration rotation_max_;
+  Duration queueing_max_;
 
   std::uint32_t personal_;
   Share loss_ = 0;               // Smoothed, whatever it comes from.
@@ -67,6 +69,8 @@ class Windows {
   Duration busy_{};  // How long those took together, without the distance.
   bool is_distant_ = false;
   bool doubles_ = true;  // The limit of a distant ring's links has not been reached yet.
+  Duration shortest_rotation_ = Duration::max();  // Any time beyond this counts as queueing.
+  bool was_queueing_ = false;
 };
 
 }  // namespace evs

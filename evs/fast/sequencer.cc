@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <chrono>
+#include <utility>
 
 #include "base/mutant.h"
 
@@ -130,6 +131,10 @@ void Sequencer::learn_floor(const Floor& floor) {
 std::optional<Sequencer::HandOver> Sequencer::hand_on(const Demand& demand) {
   const std::optional<std::size_t> next = next_speaker();
   if (!next || linger_until_) return std::nullopt;
+  // A bulk sender would fill the window before each turn of this member.
+  if (std::exchange(is_owed_turn_, demand.has_queued) && demand.has_queued &&
+      !MUTANT("bulk_sender_starves_floor"))
+    return std::nullopt;
   ++statistics_.floors_handed_on;
   asked_for_ = demand.awaits_acknowledgements || demand.has_queued;
   wanted_ &= ~bit(*next);

@@ -38,7 +38,10 @@ class Sequencer {
   void on_floor(Duration now, const Floor& floor, const Demand& demand);
   void on_wanted(std::size_t member) { wanted_ |= bit(member); }
   void on_packet(std::size_t sender) { wanted_ &= ~bit(sender); }
-  void on_numbered() { asks_unanswered_ = 0; }
+  void on_numbered() {
+    asks_unanswered_ = 0;
+    is_owed_turn_ = false;
+  }
   void on_asked(bool for_floor);
 
   // While the floor is here without the token, this stands in for the token. Otherwise it is null.
@@ -72,6 +75,8 @@ class Sequencer {
   std::optional<TokenMessage> speaking_;
   bool apart_ = false;      // The last token left without the floor.
   bool asked_for_ = false;  // This member has asked for the floor, and has not had it since.
+  // This member has handed the floor on with messages queued, and has numbered no packet since.
+  bool is_owed_turn_ = false;
   Deadline linger_until_;
   MemberMask wanted_ = 0;              // These members have asked for it.
   std::uint32_t asks_unanswered_ = 0;  // The requests since this member's last packet.

@@ -70,5 +70,22 @@ TEST_CASE("enlarged windows shrink before a slow link makes the token time out")
   CHECK(windows.personal() == config.personal_window);
 }
 
+TEST_CASE("windows shrink while packets queue, ignore a pause, and recover on a longer path") {
+  using std::chrono::milliseconds;
+  Config config;
+  config.window_growth = 1;
+  Windows windows(config);
+  const auto rotate = [&](int visits, Duration path, Duration time_per_packet) {
+    for (int visit = 0; visit < visits; ++visit)
+      windows.after_visit(windows.personal(), 0, path + windows.personal() * time_per_packet);
+    return windows.personal();
+  };
+  rotate(1, milliseconds(1), {});
+  CHECK(rotate(1, milliseconds(100), {}) == config.personal_window);
+  rotate(1, milliseconds(1), {});
+  CHECK(rotate(2, milliseconds(1), milliseconds(3)) == 12);
+  CHECK(rotate(2000, milliseconds(70), {}) == config.personal_window);
+}
+
 }  // namespace
 }  // namespace evs

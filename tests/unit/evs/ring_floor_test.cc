@@ -319,6 +319,44 @@ TEST_CASE("however many members send at a time, nobody waits longer than for the
   }
 }
 
+TEST_CASE("bulk senders do not starve a member with a small message") {
+  for (const bool floor_moves : {true, false}) {
+    for (const Number count : {3U, 6U}) {
+      for (Number bulk = 1; bulk < count; ++bulk) {
+        for (Number small = bulk + 1; small <= count; ++small) {
+          INFO("floor " << floor_moves << ", " << count << " members, " << bulk
+                        << " bulk senders, small sender " << small);
+          FarRing ring(count, floor_moves);
+          ring.warm_up();
+          const auto flood_for_hop = [&] {
+            for (Number sender = 1; sender <= bulk; ++sender) {
+              for (int sent = 0; ring.node(sender).status(ring.now()).waiting_bytes < 150'000;
+                   ++sent) {
+                REQUIRE_MESSAGE(sent < 1'000, "the window does not limit the sender");
+                REQUIRE(ring.multicast(sender, Service::safe, std::string(16'000, 'x')));
+              }
+            }
+            ring.run_for(kOneWay);
+          };
+          bool is_delivered = false;
+          ring.told = [&](Number, const Event& event) {
+            const auto* delivery = std::get_if<Delivery>(&event);
+            is_delivered |= delivery != nullptr && delivery->payload.size() == 1;
+          };
+          for (int message = 0; message < 4; ++message) {
+            flood_for_hop();
+            is_delivered = false;
+            REQUIRE(ring.multicast(small, Service::safe, "s"));
+            for (Number hop = 0; hop < 6 * count && !is_delivered; ++hop) flood_for_hop();
+            CHECK(is_delivered);
+            for (Number hop = 0; hop < count; ++hop) flood_for_hop();
+          }
+        }
+      }
+    }
+  }
+}
+
 TEST_CASE("when the member with the floor dies, the others go on without it") {
   FarRing ring(4);
   ring.warm_up();

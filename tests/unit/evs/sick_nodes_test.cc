@@ -41,6 +41,13 @@ struct WatchedRing : TestRing {
     }
   }
 
+  void flood_for(Duration time, Number sender) {
+    for (const Duration end = now().boot + time; now().boot < end; run_for(10ms)) {
+      if (node(sender).status(now()).waiting_bytes < 100'000)
+        REQUIRE(multicast(sender, Service::safe, std::string(16'000, 'x')).has_value());
+    }
+  }
+
   void drop_out(Number sick) {
     std::vector<Number> rest = all;
     std::erase(rest, sick);
@@ -79,6 +86,35 @@ struct WatchedRing : TestRing {
 
   std::vector<Number> all;
 };
+
+TEST_CASE("a sender that fills a slow link stays in the ring") {
+  for (const Number count : {3U, 5U}) {
+    for (const std::int64_t kbit : {3000, 4000, 6000, 10'000}) {
+      CAPTURE(count);
+      CAPTURE(kbit);
+      WatchedRing ring(count);
+      ring.config.floor_moves = true;
+      ring.begin();
+      std::map<std::pair<Number, Number>, Duration> free_at;
+      ring.delay = [&](Number from, Number to, const Message& message) {
+        const std::size_t size = encode(message).size();
+        Duration& at = free_at[{from, to}];
+        at = std::max(at, ring.now().boot) + 8000us * static_cast<std::int64_t>(size + 60) / kbit;
+        return at - ring.now().boot;
+      };
+      ring.keep_together(ring.all);
+      ring.flood_for(6s, 1);
+
+      // When another node fails, the sender must not be blamed in its place.
+      ring.keep_together({ring.all.begin(), ring.all.end() - 1});
+      ring.stop(count);
+      ring.flood_for(2s, 1);
+      ring.go_on(count);
+      ring.flood_for(3s, 1);
+      CHECK(ring.formed(ring.all));
+    }
+  }
+}
 
 TEST_CASE("a ring with a majority ignores an outsider that accuses a member") {
   for (const bool gathering : {false, true}) {
