@@ -145,7 +145,8 @@ class GroupPromiseChecker {
   std::map<std::pair<ViewId, std::uint64_t>, GrantNumber> numbers_;
   std::set<std::pair<std::uint64_t, decltype(OrderedCopies::place)>> commands_;
   std::map<std::uint64_t, ColdStart> cold_starts_;  // Each epoch's table descends from one.
-  std::set<std::uint64_t> succeeded_epochs_;        // Only a minority applies more of these.
+  // These epochs have a successor, so only a minority can still apply their commands.
+  std::set<std::uint64_t> succeeded_epochs_;
   GrantNumber before_cold_start_ = 0;
   GrantNumber unprotected_up_to_ = 0;
   std::optional<group::StatePosition> overruled_;  // This is the highest that a rank has beaten.

@@ -166,7 +166,7 @@ class Machine : private evs::TraceSink {
 
   const std::optional<std::string>& long_step() const { return life_->work.violation(); }
   void end_command(std::uint64_t records) { life_->work.end_command(records); }
-  void note_activation() { life_->work.note_activation(); }
+  void note_ring_step() { life_->work.note_ring_step(); }
 
   // Epochs repeat after a disaster. This is added to their numbers for the checkers.
   std::uint64_t epoch_offset = 0;

@@ -16,6 +16,10 @@ constexpr std::uint64_t kBlocksOfCommand = 250'000;
 // One result can resume a session, which visits up to a 32nd of the waits that a session may have.
 constexpr std::uint64_t kBlocksOfResult = 400'000;
 
+// Each of those waits that was granted in the session's absence also costs an answer.
+constexpr std::uint64_t kBlocksPerMissedGrant = 600;
+constexpr std::uint64_t kMissedGrantsMax = 2048;
+
 // These are below the cost of a simple loop over the ballast's sessions.
 constexpr std::uint64_t kBlocksOfSmallCommand = 48'000;
 constexpr std::uint64_t kBlocksPerRecord = 500;
@@ -50,13 +54,19 @@ void WorkChecker::end_command(std::uint64_t records) {
 void WorkChecker::end_turn(base::Instant now, const lockd::Daemon& daemon) {
   const lockd::Replica& replica = daemon.replica();
   const lockd::ReplicaStatistics& counts = replica.statistics();
-  const Stage stage{replica.phase(), replica.table_version(),
-                    activations_ + counts.snapshots_served, daemon.clients().may_tell(now),
-                    daemon.has_dismissed_clients()};
+  const Stage stage{replica.phase(), replica.table_version(), ring_steps_ + counts.snapshots_served,
+                    daemon.clients().may_tell(now), daemon.has_dismissed_clients()};
   // The chunks that were under way are still delivered while the ring changes.
   is_loading_ = replica.phase() == lockd::ReplicaPhase::loading ||
                 (is_loading_ && replica.phase() == lockd::ReplicaPhase::inactive);
   const bool is_change = std::exchange(stage_, stage) != stage || is_loading_;
+
+  const auto& told = daemon.clients().statistics();
+  const std::uint64_t grants = told.granted_told - std::exchange(grants_, told.granted_told);
+  const bool has_resumed = std::exchange(resumed_, told.sessions_resumed) != told.sessions_resumed;
+  const std::uint64_t result_max =
+      kBlocksOfResult +
+      (has_resumed ? kBlocksPerMissedGrant * std::min(grants, kMissedGrantsMax) : 0);
 
   const auto command = std::exchange(long_command_, std::nullopt);
   if (!is_change && !violation_) violation_ = command;
@@ -69,8 +79,7 @@ void WorkChecker::end_turn(base::Instant now, const lockd::Daemon& daemon) {
     if (applies && std::exchange(ignores_ring_, false)) continue;
     const std::uint64_t per_session =
         applies ? kBlocksPerSessionInTable * nodes_ : kLimits.at(call).per_session;
-    const std::uint64_t limit = kBlocksMax / scale_ +
-                                (reports ? kBlocksOfResult : kBlocksOfCommand) +
+    const std::uint64_t limit = kBlocksMax / scale_ + (reports ? result_max : kBlocksOfCommand) +
                                 (is_change ? per_session * Ballast::kSessionsPerNode : 0);
     if (blocks <= limit || violation_) continue;
     violation_ = std::string(kLimits.at(call).name) + " executed " + std::to_string(blocks) +

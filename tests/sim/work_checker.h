@@ -38,8 +38,9 @@ class WorkChecker {
   // This turn applies a whole backlog that is older than the token time-out, as after a pause.
   void note_ring_ignored() { ignores_ring_ = true; }
 
-  // An epoch can begin and end in one turn, so the replica's phase does not show each activation.
-  void note_activation() { ++activations_; }
+  // An epoch has begun, or a node has taken its sessions back. The replica's phase need not show
+  // either, because an epoch can end in the same turn, and a return can be applied in a later one.
+  void note_ring_step() { ++ring_steps_; }
 
   // Judges the calls that one input has caused.
   void end_turn(base::Instant now, const lockd::Daemon& daemon);
@@ -54,7 +55,9 @@ class WorkChecker {
   std::size_t nodes_;
   std::array<std::uint64_t, static_cast<std::size_t>(Call::output) + 1> longest_{};
   Stage stage_;
-  std::uint64_t activations_ = 0;
+  std::uint64_t ring_steps_ = 0;
+  std::uint64_t grants_ = 0;  // These two are the daemon's counters at the end of the last turn.
+  std::uint64_t resumed_ = 0;
   bool is_loading_ = false;
   bool ignores_ring_ = false;
   std::optional<std::uint64_t> event_began_;
