@@ -54,8 +54,11 @@ def check_queries(cluster, where, busy_node):
             before = passive_acknowledgements(cluster, 1)
             name, token = burst.run()
             reader.send(p.frame(p.SHOW, struct.pack("<I", 1) + p.text(b"default") + p.text(name) + bytes(4)))
-            assert struct.pack("<Q", token) in reader.read_until(SHOWN)
-            return passive_acknowledgements(cluster, 1) > before
+            shown = reader.read_until(SHOWN)
+            was_passive = passive_acknowledgements(cluster, 1) > before
+            if was_passive:  # An active node answers at once, from a table that can lag.
+                assert struct.pack("<Q", token) in shown
+            return was_passive
 
         for _ in range(QUERIES):
             h.wait_until(query_passive_node, "node 1 is passive during a burst")
