@@ -60,6 +60,17 @@ def test_one_cluster_goes_down_and_another_keeps_running(up):
     assert cluster_tool("status", folder).returncode == 1
 
 
+def test_it_works_with_a_python_that_lacks_the_newer_system_calls(up, tmp_path, monkeypatch):
+    (tmp_path / "sitecustomize.py").write_text(
+        "import os, signal\n"
+        "for name in ('pidfd_open', 'pidfd_send_signal', 'memfd_create', 'copy_file_range', 'getrandom'):\n"
+        "    vars(os).pop(name, None), vars(signal).pop(name, None)\n")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    folder = up(1)
+    succeeds("down", folder)
+    assert cluster_tool("status", folder).returncode == 1
+
+
 @pytest.mark.timed
 def test_a_node_is_killed_once_and_started_once(up):
     folder = up(3)
