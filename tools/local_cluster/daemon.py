@@ -59,6 +59,15 @@ class Daemon(subprocess.Popen[Any]):
     def is_running(self) -> bool:
         return self.poll() is None
 
+    def send_signal(self, sig: int) -> None:
+        """After SIGSTOP, this waits until the process has stopped, because its threads may keep running for a moment."""
+        super().send_signal(sig)
+        if sig == signal.SIGSTOP:
+            wait_until(lambda: not self.is_running() or self._has_stopped(), f"{self.program} has stopped")
+
+    def _has_stopped(self) -> bool:
+        return bool(os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT))
+
     def log(self) -> str:
         with open(self.log_path, encoding="utf-8", errors="replace") as file:
             return file.read()
