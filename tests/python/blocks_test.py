@@ -188,6 +188,7 @@ def test_greenlets_take_turns(library, patch, join, patch_first):
     h.require_modules(library)
     steps = [f"import {library}; {patch}", "import ringlock; locks = ringlock.lock('a'), ringlock.rlock('b'); locks[0].locked()"]
     run_program(f"""
+        import warnings; warnings.filterwarnings("ignore", r"\\s*Eventlet is deprecated")
         {steps[not patch_first]}
         {steps[patch_first]}
         inside = []

@@ -14,7 +14,8 @@ ENTER_METHODS = ("__enter__", "__aenter__")
 _GENERATOR = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
 # A `with` statement begins with one of the first instructions. Only the second kind follows until its block is entered.
 _BEGINS_WITH = {opcode.opmap.get(name) for name in ("BEFORE_WITH", "BEFORE_ASYNC_WITH", "LOAD_SPECIAL")}
-_CONTINUES_WITH = {opcode.opmap.get(name) for name in ("CACHE", "EXTENDED_ARG", "CALL", "GET_AWAITABLE", "LOAD_CONST", "SEND")}
+_CONTINUES_WITH = {opcode.opmap.get(name) for name in (
+    "CACHE", "EXTENDED_ARG", "CALL", "GET_AWAITABLE", "PUSH_NULL", "LOAD_CONST", "LOAD_COMMON_CONSTANT", "SEND")}
 
 
 def caller() -> FrameType | None:
