@@ -16,8 +16,8 @@
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <compiler.plugin.version>3.10.1</compiler.plugin.version>
-    <jar.plugin.version>3.3.0</jar.plugin.version>
+    <compiler.plugin.version>3.16.0</compiler.plugin.version>
+    <jar.plugin.version>3.5.1</jar.plugin.version>
   </properties>
 
   <build>

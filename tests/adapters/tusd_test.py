@@ -18,6 +18,7 @@ from lock_api import TOKENS, await_queue
 pytestmark = pytest.mark.timed
 
 ADAPTER = SOURCES / "adapters/tusd"
+TUSD = "github.com/tus/tusd/v2@v2.10.4"  # `go vet` below compiles the adapter with the oldest version that it accepts.
 DATA = random.Random(1).randbytes(200_000)
 PART = 50_000
 
@@ -25,12 +26,12 @@ PART = 50_000
 @pytest.fixture(scope="module")
 def program(tmp_path_factory):
     """The example, built in a project of its own with the commands of the README."""
-    require_version("go", "version", (1, 25))
+    require_version("go", "version", (1, 27))
     project = tmp_path_factory.mktemp("tusd")
     shutil.copy(ADAPTER / "example/main.go", project)
     commands = re.search(r"`CHECKOUT`.*?```sh\n(.*?)```", (ADAPTER / "README.md").read_text(), re.S)[1]
     h.call("go", "vet", "./...", cwd=ADAPTER, timeout=BUILD_SECONDS)
-    h.call("sh", "-ec", f"go mod init server\n{commands}go build -buildvcs=false", cwd=project,
+    h.call("sh", "-ec", f"go mod init server\n{commands}go get {TUSD}\ngo mod tidy\ngo build -buildvcs=false", cwd=project,
            env=os.environ | {"CHECKOUT": str(h.ROOT)}, timeout=BUILD_SECONDS)
     return project / "server"
 

@@ -10,7 +10,7 @@ import client_packages
 import harness as h
 
 LOADS = Path(__file__).resolve().parent / "http_load"
-NODE_PEERS = ("redlock@4.2.0", "ioredis@6.1.0")
+NODE_PEERS = ("redlock@4.2.0", "ioredis@6.2.0")
 
 Command = list[str | Path]
 

@@ -19,7 +19,6 @@ GENERATED = ("node_modules", "dist", "target")
 RELEASE = "c52185b"  # The last release without sessions.
 BUILD_SECONDS = 600
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
-MAVEN_REPOSITORY = Path("/usr/share/maven-repo")
 
 
 def version_of(root):
@@ -85,8 +84,9 @@ def install_node(folder, root=ROOT):
     h.call("npm", "pack", cwd=package, timeout=BUILD_SECONDS)
     (folder / "package.json").write_text("{}")
     h.call("npm", "install", "--no-audit", "--offline", package / f"ringlock-{version_of(root)}.tgz", cwd=folder)
-    h.call(package / "node_modules/.bin/tsc", "--strict", "--skipLibCheck", "--module", "nodenext", "--typeRoots",
-           package / "node_modules/@types", shutil.copy(package / "example.mts", folder), cwd=folder, timeout=BUILD_SECONDS)
+    h.call(package / "node_modules/.bin/tsc", "--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node",
+           "--typeRoots", package / "node_modules/@types", shutil.copy(package / "example.mts", folder),
+           cwd=folder, timeout=BUILD_SECONDS)
     shutil.rmtree(package)
     shutil.copy(driver_source("node", root), folder)
     return commands("node", folder)
@@ -96,17 +96,11 @@ def install_java(folder, root=ROOT):
     h.require_programs("java", "javac", "mvn")
     for program in ("java", "javac"):
         require_version(program, "--version", (17,))
-    h.require_files(f"{MAVEN_REPOSITORY}/org/junit/junit-bom")  # Maven's plugins refer to it.
     package = copy_sources("java", folder, root)
-    # Maven runs offline, with the plugins that the distribution has.
-    versions = []
-    for plugin in ("compiler", "jar"):
-        jars = list(MAVEN_REPOSITORY.glob(f"org/apache/maven/plugins/maven-{plugin}-plugin/*/*.jar"))
-        if not jars:
-            raise h.Unavailable(f"Maven's {plugin} plugin is not installed; run tools/install-deps --ci")
-        versions.append(f"-D{plugin}.plugin.version={jars[0].parent.name}")
-    h.call("mvn", "--batch-mode", "--offline", f"-Dmaven.repo.local={MAVEN_REPOSITORY}", *versions, "compiler:compile", "jar:jar",
-           cwd=package, timeout=BUILD_SECONDS)
+    built = h.run("mvn", "--batch-mode", "compiler:compile", "jar:jar", cwd=package, timeout=BUILD_SECONDS)
+    if re.search("Could not transfer artifact|Unknown host", built.stdout):
+        raise h.Unavailable("Maven cannot download its plugins; run the test with access to Maven Central")
+    h.check(built.returncode == 0, f"mvn failed:\n{built.stdout}")
     jar = shutil.copy(package / "target" / f"ringlock-{version_of(root)}.jar", folder)
     h.check("module-info.class" in zipfile.ZipFile(jar).namelist(), "the jar is a module")
     h.call("javac", "-cp", jar, "-d", folder, driver_source("java", root), package / "Example.java", timeout=BUILD_SECONDS)

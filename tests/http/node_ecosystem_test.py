@@ -11,7 +11,7 @@ from lock_api import TOKENS, tls_options
 
 pytestmark = [pytest.mark.timed, pytest.mark.long]
 
-TOOLS = ("jest@30.5.2", "esbuild@0.28.2", "typescript@5.9.3", "@types/node@18.19.130")
+TOOLS = ("jest@30.5.2", "esbuild@0.28.2", "typescript@7.1.2", "@types/node@26.6.13")
 LEASE_MS = 3000
 
 # Only the renewal thread can keep this lock.
