@@ -1,10 +1,12 @@
-cmake_minimum_required(VERSION 3.25)
+# Debian's packages are built with Debian's own CMake, which is 3.25 in Debian 12.
+cmake_minimum_required(VERSION 3.25...4.4)
 project(ringlock VERSION 0.11.0 LANGUAGES C CXX)
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
-set(CMAKE_C_STANDARD 99)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
 if(PROJECT_IS_TOP_LEVEL)

@@ -1,11 +1,11 @@
 # An older compiler would fail later, with pages of errors. A program that fetches Ringlock may still try one.
-set(oldest_GNU 12)
-set(oldest_Clang 14)
+set(oldest_GNU 12)  # Debian 12 builds its packages with this one.
+set(oldest_Clang 22)
 if(PROJECT_IS_TOP_LEVEL AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_CXX_COMPILER_ID}}")
   message(FATAL_ERROR " Ringlock needs GCC ${oldest_GNU} or later, or clang ${oldest_Clang} or later,"
     " but ${CMAKE_CXX_COMPILER} has version ${CMAKE_CXX_COMPILER_VERSION}.\n"
     " Install a newer compiler, and remove the directory ${PROJECT_BINARY_DIR}.\n"
-    " Then select the compiler in the environment, for example: CC=gcc-14 CXX=g++-14 tools/build")
+    " Then select the compiler in the environment, for example: CC=gcc-16 CXX=g++-16 tools/build")
 endif()
 
 # Sanitizers come by preset.
@@ -72,6 +72,22 @@ if(RINGLOCK_SANITIZE)
     # g++ 12 sees uninitialised values in std::optional where its own instrumentation put them.
     add_compile_options(-Wno-maybe-uninitialized)
   endif()
+endif()
+
+# A GCC outside /usr has a newer C++ runtime than the distribution. Programs that contain that runtime also run in the
+# distribution's containers, and on machines without this compiler.
+if(PROJECT_IS_TOP_LEVEL AND CMAKE_CXX_COMPILER_ID STREQUAL GNU AND NOT RINGLOCK_SANITIZE)
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.a OUTPUT_VARIABLE cxx_runtime)
+  if(cxx_runtime MATCHES "^/" AND NOT cxx_runtime MATCHES "^/usr/lib")
+    add_link_options(-static-libstdc++ -static-libgcc)
+  endif()
+endif()
+
+# LD_LIBRARY_PATH must be able to select another liblock, but some linkers write a search path that takes precedence.
+# The user's LDFLAGS follow this option, so they can override it.
+if(PROJECT_IS_TOP_LEVEL)
+  string(PREPEND CMAKE_EXE_LINKER_FLAGS "-Wl,--enable-new-dtags ")
+  string(PREPEND CMAKE_SHARED_LINKER_FLAGS "-Wl,--enable-new-dtags ")
 endif()
 
 include_directories(${PROJECT_SOURCE_DIR})

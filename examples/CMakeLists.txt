@@ -2,7 +2,7 @@
 #   export PKG_CONFIG_PATH=/usr/local/lib/pkgconfig
 #   cmake -S examples -B build-examples -DCMAKE_PREFIX_PATH=/usr/local
 #   cmake --build build-examples --target long_job
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)
 project(examples LANGUAGES C CXX)
 set(CMAKE_C_STANDARD 99)
 set(CMAKE_CXX_STANDARD 20)

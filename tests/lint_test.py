@@ -52,7 +52,7 @@ class Project:
         subprocess.run(["git", "init", "-q", folder], check=True)
         self.write(".git/info/exclude", ".*\nbuild-dev\n")
         self.write("build-dev/compile_commands.json", json.dumps([
-            {"directory": folder, "file": path, "command": f"c++ -std=c++20 -I{folder} -o {target}.dir/a.o -c {path}"}
+            {"directory": folder, "file": path, "command": f"c++ -std=c++23 -I{folder} -o {target}.dir/a.o -c {path}"}
             for path, target in ((f"{folder}/{name}", name.split("/")[0]) for name in ("base/known.cc", *TOGETHER))]))
         self.write("base/known.cc", '#include "base/older.h"\n#include "base/known.h"\nint* other() { return nothing(); }\n')
         self.write("base/known.h", "inline int known() { return 1; }\n")
@@ -79,6 +79,7 @@ class Project:
 
 
 def main():
+    os.environ["PATH"] = f"{ROOT}/build-python/bin:{os.environ['PATH']}"
     missing = [name for name in LINTERS if not shutil.which(name)]
     if missing:
         print(f"PATH has no {', '.join(missing)}; run tools/install-deps --ci")

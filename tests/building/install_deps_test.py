@@ -47,6 +47,7 @@ class System:
         POLICY.unlink(missing_ok=True)
         for path in ("tools/install-deps", "cmake/packages.txt"):
             shutil.copy(Path(h.ROOT, path), self.folder / path)
+        (self.folder / "tools/install-python-deps").symlink_to("/bin/true")
         Path("/etc/apt/sources.list").write_text(f"deb [trusted=yes] file:{self.repository} ./\n")
         self.set_installed([])
 

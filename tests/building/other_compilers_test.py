@@ -47,5 +47,5 @@ def test_an_old_compiler_gets_one_message(tmp_path):
     h.require_programs("g++-11", remedy="run tools/install-deps --ci on Debian 12")
     ended = configure("release", tmp_path, CXX="g++-11")
     assert ended.returncode != 0 and ended.stderr.count("CMake Error") == 1
-    assert "needs GCC 12 or later, or clang 14 or later" in ended.stderr and "g++-11 has version 11." in ended.stderr
+    assert "needs GCC 12 or later, or clang 22 or later" in ended.stderr and "g++-11 has version 11." in ended.stderr
     assert f"remove the directory {tmp_path}" in ended.stderr

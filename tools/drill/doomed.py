@@ -167,7 +167,7 @@ class DoomedClients:
     def ready(self) -> str | None:
         """The name of one that was granted the lock."""
         return next((name for name, process in self.processes.items()
-                     if select.select([process.stdout], [], [], 0)[0]), None)
+                     if process.stdout and select.select([process.stdout], [], [], 0)[0]), None)
 
     def kill_asking(self, name: str, moment: str) -> Death:
         """In the middle of a request."""

@@ -196,9 +196,9 @@ class GreedyUser:
     def taken(self) -> collections.Counter[str] | None:
         """What his programs have together, as soon as none of them gets any more."""
         for name, process in self.processes.items():
+            assert process.stdout is not None
             if name in self.told or not select.select([process.stdout], [], [], 0)[0]:
                 continue
-            assert process.stdout is not None
             line = process.stdout.readline()
             if not line:
                 raise Failure(f"the greedy program {name} exited with status {process.wait()}")

@@ -13,7 +13,7 @@ from .http.core.lease import Loss
 from .library import PENDING
 from .session import Connectable
 from .statements import caller
-from .tickets import Enders, Steps
+from .tickets import Steps
 from .waiting import run, run_async
 
 ExceptionType = type[BaseException] | None
@@ -68,7 +68,7 @@ class Held:
         self.tokens: dict[typing.Any, int] = {}  # The keys are the names or pairs that lock_all() was given.
         self._client = client
         self._ticket: typing.Any = client._session.new_ticket()  # It is a LockTicket or an HttpTicket, to match the session.
-        self._end, self._abort, self._drop = typing.cast(Enders, self._ticket.enders())
+        self._end, self._abort, self._drop = self._ticket.enders()
 
     def __repr__(self) -> str:
         state = "released" if self.released else "held" if self.is_held() else "lost"
