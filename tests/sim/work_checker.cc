@@ -65,8 +65,8 @@ void WorkChecker::end_turn(base::Instant now, const lockd::Daemon& daemon) {
   const std::uint64_t grants = told.granted_told - std::exchange(grants_, told.granted_told);
   const bool has_resumed = std::exchange(resumed_, told.sessions_resumed) != told.sessions_resumed;
   const std::uint64_t result_max =
-      kBlocksOfResult +
-      (has_resumed ? kBlocksPerMissedGrant * std::min(grants, kMissedGrantsMax) : 0);
+      has_resumed ? kBlocksOfResult + kBlocksPerMissedGrant * std::min(grants, kMissedGrantsMax)
+                  : kBlocksOfCommand;
 
   const auto command = std::exchange(long_command_, std::nullopt);
   if (!is_change && !violation_) violation_ = command;
