@@ -238,8 +238,12 @@ def test_the_check_sends_what_fencing_sends(rig, start_cluster):
     path.write_text(f'[[node]]\nid = 1\nfence_agent = "{script}"\noptions = {{ plug = 4, missing_as_off = false }}\n')
     assert rig.check_agents(cluster, 1).returncode == 0
     assert (rig.folder / "script.input").read_text() == "nodename=db1\nplug=4\naction=status\n"
-    path.write_text('[[node]]\nid = 1\nfence_agent = "/usr/sbin/fence_dummy"\noptions.statusfile = "a"\n')
-    ended = rig.check_agents(cluster, 1)
+
+
+def test_the_check_refuses_an_option_that_the_agent_ignores(rig, start_cluster):
+    path = rig.configure(dummies=(1,))
+    path.write_text(path.read_text().replace("status_file", "statusfile"))
+    ended = rig.check_agents(start_cluster(1), 1)
     assert ended.returncode == 78 and "ignores the option statusfile" in ended.stderr
 
 
