@@ -324,7 +324,9 @@ def test_an_older_kernel_is_named_as_the_reason_for_a_refusal(start_cluster):
     assert refused.returncode == 69 and "needs Linux 5.3" in refused.stderr
 
 
+@pytest.mark.usefixtures("containers")
 def test_another_user_has_taken_the_folders_name(start_cluster):
+    h.require_root("to give a folder to another user")
     cluster = start_cluster(1, kind=ScriptCluster)
     # A machine whose /tmp is new. What is needed of the old one is at /mnt.
     shutil.copy(LOCKCTL, cluster.folder)
