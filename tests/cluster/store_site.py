@@ -182,16 +182,24 @@ class Stores(contextlib.ExitStack):
         except AssertionError as error:
             raise AssertionError(f"{error}; it lists {seen}") from None
 
-    def common_log(self, *stores: Store, lost: Iterable[str] = ()) -> list[str]:
-        """Checks that these members confirm writes, and have equal copies with all confirmed writes that are not `lost`."""
-        for store in stores:
-            store.wait(lambda: store.view and {one.name for one in stores} <= set(store.view["names"]), "sees the others")
+    def log_before_new_mark(self, stores: tuple[Store, ...]) -> list[str]:
+        """Writes a mark, and checks that the copies are equal up to it."""
         mark = f"mark {stores[0].name} {stores[0].sent}"
         stores[0].commit(mark)
         for store in stores:
             store.wait(lambda: mark in store.log, "has the mark")
         logs = [store.log[:store.log.index(mark)] for store in stores]
         h.check(all(log == logs[0] for log in logs), f"the copies differ, and end with {[log[-10:] for log in logs]}")
-        missing = set().union(*(store.confirmed() for store in self.started)) - {*logs[0], mark}
+        return logs[0]
+
+    def common_log(self, *stores: Store, lost: Iterable[str] = ()) -> list[str]:
+        """Checks that these members confirm writes, and have equal copies with all confirmed writes that are not `lost`."""
+        for store in stores:
+            store.wait(lambda: store.view and {one.name for one in stores} <= set(store.view["names"]), "sees the others")
+        self.log_before_new_mark(stores)
+        confirmed = set().union(*(store.confirmed() for store in self.started))
+        # A write that was held back until the grant can follow the first mark. It precedes any mark that is sent later.
+        log = self.log_before_new_mark(stores)
+        missing = confirmed - set(log)
         h.check(missing == set(lost), f"{len(missing)} confirmed writes are lost, including {sorted(missing)[:10]}")
-        return [text for text in dict.fromkeys(logs[0]) if not text.startswith("mark ")]
+        return [text for text in dict.fromkeys(log) if not text.startswith("mark ")]
