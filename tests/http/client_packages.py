@@ -98,7 +98,8 @@ def install_java(folder, root=ROOT):
         require_version(program, "--version", (17,))
     package = copy_sources("java", folder, root)
     built = h.run("mvn", "--batch-mode", "compiler:compile", "jar:jar", cwd=package, timeout=BUILD_SECONDS)
-    if re.search("Could not transfer (artifact|metadata)|Unknown host", built.stdout):
+    # Maven 3.10 also warns about optional metadata, which is not in the group org.apache.
+    if built.returncode != 0 and re.search(r"Could not transfer (artifact|metadata org\.apache)|Unknown host", built.stdout):
         raise h.Unavailable("Maven cannot download its plugins; run the test with access to Maven Central")
     h.check(built.returncode == 0, f"mvn failed:\n{built.stdout}")
     jar = shutil.copy(package / "target" / f"ringlock-{version_of(root)}.jar", folder)
