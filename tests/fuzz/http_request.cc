@@ -64,13 +64,21 @@ void check_lock_api(const ApiRequest& request) {
   }
 }
 
+// A client may send its copy of the token file unchanged, with a byte order mark and blanks.
+bool is_right_token(std::string text) {
+  if (text.starts_with("\xef\xbb\xbf")) text.erase(0, 3);
+  const bool unbroken = text.contains("token");
+  std::erase_if(text, [](char c) { return c == ' ' || c == '\t' || c == '\r'; });
+  return unbroken && text == "token";
+}
+
 void check_site(const HttpRequest& request) {
   static const MemoryFile no_socket(base::Bytes{});
   static DaemonView view(no_socket.path());
   require(!Site(view, {"", false, {"node1"}}, [] { return ""; }).answer(request).body.empty(),
           "a response has a body");
   require((judge({"token", false, {}}, request) == Verdict::welcome) ==
-              (request.authorization == "token"),
+              is_right_token(std::string(request.authorization)),
           "only the right token gives access");
 }
 

@@ -181,6 +181,15 @@ def test_the_read_token_is_read_as_it_was_meant(node, start_web, tmp_path, text)
     assert "UTF-8" in refusal_to_start(node, "--token-file", tmp_path / "token")
 
 
+def test_a_reader_may_send_its_copy_of_the_token_file_unchanged(node, start_web, tmp_path):
+    """Version 0.10.0 took the byte order mark for a part of the token, so such readers worked with it."""
+    (tmp_path / "token").write_bytes("\ufeff the-token\n".encode())
+    web = start_web(node, "--token-file", tmp_path / "token")
+    expected = {"\ufeff the-token": 200, "\ufeff": 401, "\ufeff the-toke": 401, "\ufeff the- token": 401, "the-token\ufeff": 401}
+    assert {sent: Response(web.read_url, "GET", "/metrics", headers={"Authorization": f"Bearer {sent}".encode()}).raw.status
+            for sent in expected} == expected
+
+
 @pytest.mark.parametrize("text, mode, advice", [
     (b"alice SECRET\n", 0o600, "16 to 256"), (b"a:b SECRET-0123456789\n", 0o600, "a caller name must"),
     (b"a SECRET-0123456789\nb SECRET-0123456789\n", 0o600, "line 2"), (b"a = SECRET-0123456789\n", 0o600, "a name and a token"),
