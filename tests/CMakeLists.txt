@@ -2,8 +2,9 @@
 add_library(doctest_main STATIC doctest_main.cc)
 # Each assertion becomes one function call. An exception in an assertion then fails and ends the whole test case.
 target_compile_definitions(doctest_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
-# With clang, doctest includes <ciso646>, which warns that it is obsolete.
-target_compile_options(doctest_main PUBLIC $<$<CXX_COMPILER_ID:Clang>:-Wno-cpp>)
+# With clang, doctest includes <ciso646>, which warns that it is obsolete, and its macros use __COUNTER__, which -Wpedantic
+# reports. The second option works only after -Wpedantic, so targets link ringlock_warnings first.
+target_compile_options(doctest_main PUBLIC "$<$<CXX_COMPILER_ID:Clang>:-Wno-cpp;-Wno-c2y-extensions>")
 
 add_library(mutant_of_environment OBJECT unit/mutant_of_environment.cc)
 target_compile_definitions(mutant_of_environment PRIVATE RINGLOCK_MUTABLE)
