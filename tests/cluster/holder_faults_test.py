@@ -9,7 +9,7 @@ import harness as h
 import watchful_holders
 from client_drivers import Driver, in_parallel
 
-pytestmark = [pytest.mark.timed, pytest.mark.no_sanitizer("the holders replace functions that a sanitizer intercepts")]
+pytestmark = [pytest.mark.timed, pytest.mark.no_sanitizer("intercepts functions that the holders replace")]
 
 LEASE_MS = 20_000
 TIMING = {"timing": {"lease_ms": 3000, "lease_margin_ms": 500, "lease_max_ms": LEASE_MS}}

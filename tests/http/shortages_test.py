@@ -60,7 +60,7 @@ def thread_limit(tmp_path):
     return flag, {"LD_PRELOAD": os.path.join(h.BUILD, "tests/http/libno_threads.so"), "NO_THREADS_FLAG": flag, **SMALL_JVM}
 
 
-@pytest.mark.no_sanitizer("the preloaded library would need the sanitizer's runtime")
+@pytest.mark.no_sanitizer("needs a runtime that the preloaded library lacks")
 def test_without_new_threads_locks_are_renewed_released_and_signalled(thread_limit, start_clients, start_cluster, start_web):
     flag, variables = thread_limit
     web = start_web(start_cluster(1, STEADY))
@@ -78,7 +78,7 @@ def test_without_new_threads_locks_are_renewed_released_and_signalled(thread_lim
 
 
 @only("node")
-@pytest.mark.no_sanitizer("the preloaded library would need the sanitizer's runtime")
+@pytest.mark.no_sanitizer("needs a runtime that the preloaded library lacks")
 def test_the_event_loop_of_node_renews_until_a_new_thread_runs(thread_limit, start_clients, start_cluster, start_web):
     flag, variables = thread_limit
     [client] = start_clients(["node-sessions"], start_web(start_cluster(1, TIMING)).url, **variables)
