@@ -102,7 +102,7 @@ def add_images(podman: Podman, folder: Path) -> None:
     podman.derive("localhost/holder:1", "COPY holder /usr/bin/", folder)
     for version, commit in RELEASES.items():
         with contextlib.suppress(h.Unavailable):
-            podman.derive(f"{IMAGE}:{version}", "COPY lockd lockd-agent lockd-web lockctl /usr/bin/", h.released(commit).folder)
+            podman.derive_with_programs(f"{IMAGE}:{version}", Path(h.released(commit).folder))
 
 
 @pytest.fixture(scope="module")

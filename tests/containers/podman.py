@@ -3,15 +3,19 @@
 import contextlib
 import json
 import os
+import re
 import select
+import shutil
 import socket
 import tempfile
+from pathlib import Path
 
 import harness as h
 
 IMAGE = "localhost/ringlock"
 SCRIPTS = os.path.join(h.ROOT, "containers")
 WEB = os.path.join(h.BUILD, "tools", "lockd-web")
+PROGRAMS = ("lockd", "lockd-agent", "lockd-web", "lockctl")
 BUILD_SECONDS = 1800
 NAME_SERVER = "192.0.2.53"
 LIMITS = ["nofile=8192:8192", "nproc=4096:4096"]  # podman's defaults are above what a confined root may set.
@@ -39,9 +43,23 @@ class Podman:
     def __call__(self, *arguments, **options):
         return h.call("podman", *arguments, env=self.environment, **options)
 
-    def derive(self, tag: str, instruction: str, context: os.PathLike[str] | str) -> None:
-        """Builds an image that differs from ours by one instruction."""
-        self("build", "--pull-never", f"--tag={tag}", "--file=-", context, input=f"FROM {IMAGE}\n{instruction}\n")
+    def derive(self, tag: str, instructions: str, context: os.PathLike[str] | str) -> None:
+        """Builds an image that differs from ours by these instructions."""
+        self("build", "--pull-never", f"--tag={tag}", "--file=-", context, input=f"FROM {IMAGE}\n{instructions}\n")
+
+    def derive_with_programs(self, tag: str, folder: Path) -> None:
+        """Builds an image with the programs of another build, and checks that each of them starts."""
+        programs = [folder / name for name in PROGRAMS]
+        # Our image has only the libraries that our own programs load. The loader prefers those to the copies in /usr/lib.
+        libraries = set(re.findall(r"=> (/\S+)", h.call("ldd", *programs)))
+        with tempfile.TemporaryDirectory() as context:
+            for name, files in (("bin", programs), ("lib", libraries)):
+                os.mkdir(f"{context}/{name}")
+                for file in files:
+                    shutil.copy(file, f"{context}/{name}")
+            self.derive(tag, "COPY . /usr/", context)
+        for name in PROGRAMS:
+            self("run", "--rm", "--network=none", tag, name, "--version")
 
     def inspect(self, container):
         return json.loads(self("inspect", "--type=container", container))[0]
