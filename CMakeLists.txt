@@ -1,6 +1,6 @@
 # Debian's packages are built with Debian's own CMake, which is 3.25 in Debian 12.
 cmake_minimum_required(VERSION 3.25...4.4)
-project(ringlock VERSION 0.11.0 LANGUAGES C CXX)
+project(ringlock VERSION 0.12.0 LANGUAGES C CXX)
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

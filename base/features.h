@@ -16,7 +16,12 @@ using Format = std::uint16_t;
 // The feature level of one daemon towards its clients, which it states in its Welcome.
 using ProtocolVersion = std::uint16_t;
 
-inline constexpr Format kNewestFormat = 13;
+// Each release works beside the one before it, and nothing older. These are the format and the
+// protocol version of that release.
+inline constexpr Format kOldestFormat = 13;
+inline constexpr ProtocolVersion kOldestProtocolVersion = 12;
+
+inline constexpr Format kNewestFormat = 14;
 inline constexpr ProtocolVersion kNewestProtocolVersion = 12;
 
 // The remedy in every refusal that the cluster format causes. Without a hold, the command is

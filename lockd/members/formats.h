@@ -9,6 +9,7 @@ namespace lockd {
 using base::Feature;
 using base::Format;
 using base::kNewestFormat;
+using base::kOldestFormat;
 namespace feature = base::feature;
 
 constexpr Format kFormatOfLists = 1;
@@ -19,6 +20,6 @@ constexpr Format kFormatOfSlots = feature::semaphores.format;
 
 // The highest format to which lockd raises a cluster. It stays below kNewestFormat while a new
 // format is unfinished and only tests use it.
-constexpr Format kReleasedFormat = 13;
+constexpr Format kReleasedFormat = 14;
 
 }  // namespace lockd
