@@ -1,17 +1,16 @@
-// Result carries a value or the reason why there is none. It is std::expected of C++23, taken from
-// libexpected-dev until both compilers have the standard one.
+// Result carries a value or the reason why there is none.
 #pragma once
 
-#include <tl/expected.hpp>
+#include <expected>
 
 namespace base {
 
 template <typename T, typename E>
-using Result = tl::expected<T, E>;
+using Result = std::expected<T, E>;
 
 template <typename E>
-tl::unexpected<E> error(E e) {
-  return tl::unexpected<E>(static_cast<E&&>(e));
+std::unexpected<E> error(E e) {
+  return std::unexpected<E>(static_cast<E&&>(e));
 }
 
 }  // namespace base

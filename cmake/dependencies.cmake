@@ -29,7 +29,6 @@ function(ringlock_find_beside variable library)
 endfunction()
 
 find_package(Threads REQUIRED)
-ringlock_find_headers(tl-expected EXPECTED_INCLUDE_DIR tl/expected.hpp)
 
 # The rest is for the ring. A program that fetches Ringlock for ringlock::lock does without.
 option(RINGLOCK_EVS "Also build ringlock::evs when Ringlock is a subproject (needs libuv and mbedTLS)" OFF)

@@ -27,7 +27,6 @@ add_library(ringlock_evs STATIC
   $<TARGET_OBJECTS:base> $<TARGET_OBJECTS:evs> $<TARGET_OBJECTS:evs_net>)
 set_target_properties(ringlock_evs PROPERTIES LINKER_LANGUAGE CXX)
 target_include_directories(ringlock_evs INTERFACE ${PROJECT_SOURCE_DIR})
-target_include_directories(ringlock_evs SYSTEM INTERFACE ${EXPECTED_INCLUDE_DIR})
 target_compile_features(ringlock_evs INTERFACE cxx_std_20)
 target_link_libraries(ringlock_evs INTERFACE PkgConfig::LIBUV mbedcrypto)
 add_library(ringlock::evs ALIAS ringlock_evs)  # For programs that fetch Ringlock.

@@ -92,7 +92,7 @@ class NodesHandle : public Handle {
   base::Result<protocol::CorosyncInfo, cs_error_t> info() {
     if (knows(base::feature::vote_quorum))
       return ask<protocol::CorosyncInfo>(protocol::CorosyncCall{});
-    return status().map([](const protocol::Status& now) {
+    return status().transform([](const protocol::Status& now) {
       protocol::CorosyncInfo old;
       old.votes = {now.ring,  now.primary, false, false, now.votes_configured,
                    now.votes, now.quorum};

@@ -16,13 +16,13 @@ namespace {
 
 using Trouble = FenceFile::Trouble;
 
-tl::unexpected<FenceFile::Error> trouble(Trouble kind, const std::string& path,
-                                         const std::string& what) {
+std::unexpected<FenceFile::Error> trouble(Trouble kind, const std::string& path,
+                                          const std::string& what) {
   return base::error(FenceFile::Error{kind, "fence " + path + " " + what});
 }
 
-tl::unexpected<FenceFile::Error> unusable(const std::string& path, const std::string& what,
-                                          int code) {
+std::unexpected<FenceFile::Error> unusable(const std::string& path, const std::string& what,
+                                           int code) {
   return trouble(Trouble::unusable, path, what + ": " + std::generic_category().message(code));
 }
 

@@ -156,9 +156,8 @@ class Main {
   }
   int operator()(const ShowOptions& verb) const {
     return ask([&](Query& query) {
-      return query.show(options_.lockspace, verb.name, verb.range).map([&](const Showing& showing) {
-        return narrowed(showing, verb.range);
-      });
+      return query.show(options_.lockspace, verb.name, verb.range)
+          .transform([&](const Showing& showing) { return narrowed(showing, verb.range); });
     });
   }
   int operator()(const StatusOptions& verb) const {
@@ -183,7 +182,7 @@ class Main {
   int operator()(const WhyOptions& verb) const {
     if (verb.name.empty()) return ask([&](Query& query) { return query.why(verb.all); });
     return ask([&](Query& query) {
-      return query.show(options_.lockspace, verb.name).map([&](Showing showing) {
+      return query.show(options_.lockspace, verb.name).transform([&](Showing showing) {
         showing.range = verb.range;
         Blockings blockings{showing, blockings_of(showing)};
         if (const auto status = query.status()) {

@@ -18,7 +18,7 @@ namespace {
 using evs::net::ClusterKey;
 using evs::net::Keyring;
 
-tl::unexpected<std::string> not_stored(const std::string& path, int code) {
+std::unexpected<std::string> not_stored(const std::string& path, int code) {
   return base::error(path + " cannot be written: " + reason(code) +
                      "; check the disk and the permissions");
 }

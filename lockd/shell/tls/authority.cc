@@ -38,7 +38,7 @@ constexpr days kAuthorityLife{20 * 365 + 5};
 constexpr const char* kAuthorityUnit = "authority";
 constexpr const char* kBeginCertificate = "-----BEGIN CERTIFICATE-----";
 
-using Problem = tl::unexpected<std::string>;
+using Problem = std::unexpected<std::string>;
 
 Problem problem(std::string text) {
   return base::error(std::move(text));

@@ -196,7 +196,7 @@ TEST_CASE("who was refused a lock does not speak for it, unless it is also his")
   CHECK_FALSE(place.record().refuses({"10.5"}));
   CHECK_FALSE(place.record().refuses({"12.7"}));
   // A new keeper begins anew, also after one that was killed.
-  taken = tl::unexpected(Failure{});
+  taken = std::unexpected(Failure{});
   CHECK(place.take().has_value());
   CHECK_FALSE(place.record().refuses({"11.6"}));
 }

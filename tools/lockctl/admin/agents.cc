@@ -15,7 +15,7 @@ base::Result<lockd::Authority, Failure> choose_authority(const LocalNode& node,
                                                          bool replaces) {
   const bool creates = replaces || node.authority_file.empty();
   const auto as_failure = [](const std::string& why) { return Failure{kConfig, why}; };
-  auto authority = creates ? lockd::Authority::create(node.cluster.name).map_error(as_failure)
+  auto authority = creates ? lockd::Authority::create(node.cluster.name).transform_error(as_failure)
                            : authority_of(node);
   if (!authority || replaces) return authority;
   for (const Tunnel& tunnel : tunnels) {

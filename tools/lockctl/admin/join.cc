@@ -113,7 +113,7 @@ class Joiner {
         connection_(std::move(connection)) {}
 
   AdminResult run() {
-    const auto offer = receive().map(read_join_offer);
+    const auto offer = receive().transform(read_join_offer);
     if (!offer) return base::error(offer.error());
     return offer->kind == Invitation::Kind::agent ? join_as_agent(offer->agent)
                                                   : join_as_node(offer->kind, *offer);
@@ -147,7 +147,7 @@ class Joiner {
     const auto keys = lockd::generate_key_pair();
     if (!keys) return refuse(kInternal, keys.error());
     connection_.send({{"public_key", keys->public_key}});
-    const auto files = receive().map(read_agent_files);
+    const auto files = receive().transform(read_agent_files);
     if (!files) return base::error(files.error());
 
     AgentSetupOptions setup;
@@ -194,7 +194,7 @@ class Joiner {
     }
     connection_.send(
         {{"addresses", own_addresses()}, {"former_id", is_of_cluster ? old_->own.id : 0}});
-    const auto files = receive().map(read_node_files);
+    const auto files = receive().transform(read_node_files);
     if (!files) return base::error(files.error());
     const auto installed = install(kind, *files);
     if (installed) write_receipt();

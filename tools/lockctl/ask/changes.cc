@@ -182,7 +182,7 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, ChangeMembersOp
 
 base::Result<protocol::ChangeAnswer, Failure> propose_change(Query& query,
                                                              const ChangeMembersOptions& options) {
-  return ask_for_change(query.client(), options).map_error([&](int error) {
+  return ask_for_change(query.client(), options).transform_error([&](int error) {
     return query.failure(error);
   });
 }

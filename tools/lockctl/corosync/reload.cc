@@ -104,7 +104,7 @@ class Reload {
       if (!tried) return base::error(tried.error());
       if (*tried == protocol::ChangeOutcome::under_way) return {};
     }
-    return propose(plan.front()).map([](protocol::ChangeOutcome) {});
+    return propose(plan.front()).transform([](protocol::ChangeOutcome) {});
   }
 
   base::Result<protocol::ChangeOutcome, Failure> propose(const ChangeMembersOptions& change) {

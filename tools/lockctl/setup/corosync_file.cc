@@ -119,7 +119,7 @@ base::Result<CorosyncSettings, std::string> read_corosync(std::string text) {
   return settings;
 }
 
-tl::unexpected<std::string> wrong_in(std::size_t line, const std::string& what) {
+std::unexpected<std::string> wrong_in(std::size_t line, const std::string& what) {
   return base::error("line " + std::to_string(line) + ": " + what);
 }
 

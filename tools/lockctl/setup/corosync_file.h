@@ -27,7 +27,7 @@ using CorosyncSettings = std::vector<CorosyncSetting>;
 // Returns the settings in file order. An error gives the line and says what to do.
 base::Result<CorosyncSettings, std::string> read_corosync(std::string text);
 
-tl::unexpected<std::string> wrong_in(std::size_t line, const std::string& what);
+std::unexpected<std::string> wrong_in(std::size_t line, const std::string& what);
 
 // Settings that share one explanation.
 struct LeftOut {

@@ -554,11 +554,11 @@ Wrote make_folder(const std::string& path, mode_t mode, const std::optional<Acco
   return {};
 }
 
-tl::unexpected<Failure> refuse(int exit_code, std::string message) {
+std::unexpected<Failure> refuse(int exit_code, std::string message) {
   return base::error(Failure{exit_code, std::move(message)});
 }
 
-tl::unexpected<Failure> not_written(const std::string& path, int reason) {
+std::unexpected<Failure> not_written(const std::string& path, int reason) {
   const bool refused = reason == EACCES || reason == EPERM;
   return refuse(
       refused ? kPermission : kCannotCreate,

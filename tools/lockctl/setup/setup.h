@@ -64,7 +64,7 @@ constexpr const char* kSystemSocket = "/run/lockd/lockd.sock";
 constexpr const char* kDaemonUser = "lockd";
 constexpr int kCannotCreate = 73;  // The exit code.
 
-tl::unexpected<Failure> refuse(int exit_code, std::string message);
+std::unexpected<Failure> refuse(int exit_code, std::string message);
 
 // Which of the nodes this machine is, by their addresses. Host names are looked up.
 base::Result<std::uint32_t, Failure> find_self(const std::vector<ClusterNode>& nodes);
@@ -77,6 +77,6 @@ base::Result<void, Failure> make_folder(const std::string& path, mode_t mode,
                                         const std::optional<Account>& owner);
 
 // `reason` is an errno.
-tl::unexpected<Failure> not_written(const std::string& path, int reason);
+std::unexpected<Failure> not_written(const std::string& path, int reason);
 
 }  // namespace tools::lockctl
