@@ -13,13 +13,14 @@ from local_cluster.waiting import DEADLINE, Background, check, wait_until
 
 from .checkout import copy_checkout
 from .holder import holder
-from .releases import RELEASES, released, released_file
+from .releases import FIRST_RELEASE, LAST_RELEASE, OUTDATED_RELEASE, RELEASES, released, released_file
 from .timing import Cluster, Networks
 
 __all__ = [
-    "AGENT", "BUILD", "Background", "Cluster", "DEADLINE", "Daemon", "LOCKCTL", "LOCKD", "Networks", "PYTHON", "RELEASES",
-    "ROOT", "TODAY", "Unavailable", "Version", "call", "check", "copy_checkout", "effective_user", "holder", "is_real_root",
-    "merged", "node_configuration", "node_entry", "own_namespace", "prefer", "print_log", "raise_descriptor_limit",
-    "read_configuration", "released", "released_file", "require_files", "require_modules", "require_namespaces",
-    "require_programs", "require_root", "reserve_ports", "run", "wait_until", "write_configuration",
+    "AGENT", "BUILD", "Background", "Cluster", "DEADLINE", "Daemon", "FIRST_RELEASE", "LAST_RELEASE", "LOCKCTL", "LOCKD",
+    "Networks", "OUTDATED_RELEASE", "PYTHON", "RELEASES", "ROOT", "TODAY", "Unavailable", "Version", "call", "check",
+    "copy_checkout", "effective_user", "holder", "is_real_root", "merged", "node_configuration", "node_entry", "own_namespace",
+    "prefer", "print_log", "raise_descriptor_limit", "read_configuration", "released", "released_file", "require_files",
+    "require_modules", "require_namespaces", "require_programs", "require_root", "reserve_ports", "run", "wait_until",
+    "write_configuration",
 ]

@@ -6,7 +6,13 @@ import os
 from local_cluster.programs import BUILD, Version
 from local_cluster.requirements import Unavailable
 
-RELEASES = ("08ab684", "7cd6cbb", "c52185b", "734578d")
+LAST_RELEASE = "2017df0"  # Version 0.11.0, the only release that works beside this build.
+
+# These releases serve only to show that older daemons, libraries and packages are refused safely.
+OUTDATED_RELEASE = "734578d"  # Version 0.10.0, in format 12.
+FIRST_RELEASE = "08ab684"  # Version 0.1.0, in format 1. It has no packages, agent or Python package.
+
+RELEASES = (FIRST_RELEASE, OUTDATED_RELEASE, LAST_RELEASE)
 FOLDER = os.environ.get("RINGLOCK_RELEASED") or os.path.join(BUILD, "released")
 
 

@@ -5,7 +5,7 @@ import tarfile
 
 import pytest
 
-COMMITS = ["08ab684", "7cd6cbb", "c52185b", "734578d"]
+COMMITS = ["08ab684", "734578d", "2017df0"]
 BUILD = r"""#!/bin/sh
 echo $1 >>built
 mkdir -p $2/$1/packages
@@ -48,14 +48,14 @@ def test_each_release_is_built_once_and_a_failed_build_is_not_kept(project, prov
 
 
 def test_an_archive_is_used_only_if_its_programs_run(project, provide):
-    project.write("archives/7cd6cbb.tar.xz", "damaged")
-    for commit, script in (("08ab684", "echo archive"), ("c52185b", "exit 127")):
+    project.write("archives/734578d.tar.xz", "damaged")
+    for commit, script in (("08ab684", "echo archive"), ("2017df0", "exit 127")):
         for program in ("lockd", "lockctl"):
             project.write(f"{commit}/{program}", f"#!/bin/sh\n{script}")
         with tarfile.open(project.root / f"archives/{commit}.tar.xz", "w:xz", preset=0) as archive:
             archive.add(project.root / commit, commit)
     provide(COMMITS[1:])
-    assert origins(project) == ["archive", "built", "built", "built"]
+    assert origins(project) == ["archive", "built", "built"]
 
 
 def test_a_missing_commit_is_a_skip(project, provide):
