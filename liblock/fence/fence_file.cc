@@ -246,7 +246,7 @@ FenceFile::Result<void> FenceFile::write(const FenceRecord& record) {
     // and the next generation is written over the copy.
     if (write_at(fd_.get(), slot, fence_slot_offset(record.index, 1 - first))) return {};
   }
-  failure_ = unusable(path_, "cannot be written", errno).value();
+  failure_ = unusable(path_, "cannot be written", errno).error();
   failure_->text += "; repair the disk and open the fence again";
   return base::error(*failure_);
 }
