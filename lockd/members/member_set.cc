@@ -18,6 +18,10 @@ constexpr std::uint8_t kJoining = 2;
 constexpr std::uint8_t kPlaced = 4;
 constexpr std::size_t kChangeBytesMax = 256;
 
+// A full set grows when "lockd init --migrate" raises its format, because each retaining lockspace
+// gains three flags.
+constexpr std::size_t kMigrationBytesMax = 3 * base::kRetainingLockspacesMax;
+
 void write_text(base::ByteWriter& out, const std::string& text) {
   out.bytes16(base::bytes_of(text));
 }
@@ -224,7 +228,7 @@ MemberSet read_member_set(base::ByteReader& in) {
                                            return a.id >= b.id;
                                          }) == set.members.end();
   if (!sorted || set.format < kFormatOfLists ||
-      before - in.left() > kMemberSetBytesMax + lock_api_bytes(set))
+      before - in.left() > kMemberSetBytesMax + kMigrationBytesMax + lock_api_bytes(set))
     in.fail();
   return set;
 }
