@@ -440,7 +440,7 @@ TEST_CASE("who ends the turns with another kind of message is asked for the toke
   CHECK(ring.send_in_turns(1) <= 5 * TestRing::kLatency);
 }
 
-TEST_CASE("the token goes on in a large ring, and beside members of the first version [rule 18]") {
+TEST_CASE("the token goes on in a large ring, and while the floor may not move [rule 18]") {
   TurningRing large(4);
   large.send_in_turns(40);
   CHECK(large.packets_in_turns() == 0);

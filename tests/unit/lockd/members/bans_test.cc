@@ -1,4 +1,4 @@
-// The lists that format 8 adds to the member set: banned agents and former members.
+// The member set's lists of banned agents and former members.
 #include <doctest/doctest.h>
 
 #include "lockd/members/member_change.h"
@@ -10,7 +10,7 @@ using Outcome = ChangePlan::Outcome;
 
 struct OneMember {
   OneMember() {
-    set.format = feature::agent_bans.format;
+    set.format = kNewestFormat;
     set.members.emplace_back().id = base::NodeId{1};
   }
 
@@ -64,15 +64,6 @@ TEST_CASE_FIXTURE(OneMember, "only the removal of a recent member can be repeate
   }
   CHECK(change(Kind::remove, "", 2) == Outcome::refused);
   CHECK(change(Kind::remove, "", 3) == Outcome::fulfilled);
-}
-
-TEST_CASE_FIXTURE(OneMember, "before format 8 a set gets neither bans nor former members") {
-  --set.format;
-  CHECK(change(Kind::ban, "db7") == Outcome::refused);
-  change(Kind::add, "", 2);
-  CHECK(change(Kind::remove, "", 2) == Outcome::possible);
-  CHECK(change(Kind::remove, "", 2) == Outcome::fulfilled);
-  CHECK(set.settings == ClusterSettings{});
 }
 
 }  // namespace lockd::bans_test

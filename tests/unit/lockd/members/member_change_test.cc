@@ -26,14 +26,16 @@ struct Cluster {
   Cluster(std::uint32_t count, std::initializer_list<std::uint32_t> present) {
     MemberSet set;
     set.version = 7;
+    set.format = kOldestFormat;
     set.id = 77;
+    set.settings.former_members = {base::NodeId{8}};
     set.change = "node 9 was removed by root on node 1";
     for (std::uint32_t node = 1; node <= count; ++node) {
       Member member;
       member.id = base::NodeId{node};
       member.store = store(node);
       set.members.push_back(member);
-      membership.reads[member.id] = kFormatOfSets;
+      membership.reads[member.id] = kOldestFormat;
     }
     membership.in_force = std::make_shared<const MemberSet>(set);
     for (const std::uint32_t node : present) here.push_back({base::NodeId{node}, store(node)});
@@ -147,10 +149,6 @@ TEST_CASE("the rules of who may do what change as a whole, and say what has chan
   wish.by = "root on node 2";
   wish.rules = {one};
   const auto plan = [&] { return plan_change(wish, cluster.membership, cluster.here, true); };
-  CHECK(plan().text.find("lockctl format confirm") != std::string::npos);
-  MemberSet set = *cluster.membership.in_force;
-  set.format = kFormatOfSlots;
-  cluster.membership.in_force = std::make_shared<const MemberSet>(set);
   const auto change_to = [&](std::vector<base::AccessRule> rules) {
     wish.rules = std::move(rules);
     const ChangePlan next = plan();
@@ -172,7 +170,6 @@ TEST_CASE("the rules of who may do what change as a whole, and say what has chan
 TEST_CASE("rules leave room for as many members as there can be") {
   Cluster cluster(evs::kMembersMax, {});
   MemberSet set = *cluster.membership.in_force;
-  set.format = kFormatOfSlots;
   for (Member& member : set.members) {
     cluster.here.push_back({member.id, member.store});
     member.name = std::string(30, 'n');
@@ -194,7 +191,7 @@ TEST_CASE("rules leave room for as many members as there can be") {
 
 TEST_CASE("a set has the bytes that it had before there were rules, unless it has some") {
   MemberSet set;
-  set.format = kFormatOfRights;
+  set.format = 4;  // Records of old releases have sets in this layout.
   const auto read_again = [&] {
     base::Buffer bytes;
     base::ByteWriter out(bytes);
@@ -209,7 +206,7 @@ TEST_CASE("a set has the bytes that it had before there were rules, unless it ha
                          base::Access::read, "space", "web/*"}};
   CHECK(bytes_of(set) == before);
   CHECK(read_again().settings.rules.empty());
-  set.format = kFormatOfSlots;
+  set.format = 5;
   CHECK(bytes_of(set) == before + 1 + base::bytes_of(set.settings.rules));
   CHECK(read_again() == set);
   set.settings.more = {std::byte{7}};
@@ -219,6 +216,29 @@ TEST_CASE("a set has the bytes that it had before there were rules, unless it ha
   set.settings.more.clear();
   CHECK(bytes_of(set) == before);
   CHECK(read_again() == set);
+}
+
+TEST_CASE("a full set can still be read after its format has been raised") {
+  MemberSet set;
+  set.format = 12;
+  for (std::size_t i = 0; i < base::kRetainingLockspacesMax; ++i)
+    set.settings.retaining.push_back({std::to_string(100 + i)});
+  base::Buffer& filler = set.members.emplace_back().more;
+  filler.resize(kMemberSetBytesMax - bytes_of(set));
+  const auto is_readable = [&] {
+    base::Buffer bytes;
+    base::ByteWriter out(bytes);
+    write_member_set(out, set);
+    base::ByteReader in(bytes);
+    return read_member_set(in) == set && in.finish();
+  };
+  REQUIRE(bytes_of(set) == kMemberSetBytesMax);
+  set.format = kOldestFormat;
+  filler.resize(filler.size() - 9);  // A member with unknown fields also states its machine.
+  REQUIRE(bytes_of(set) == kMemberSetBytesMax + 192);
+  CHECK(is_readable());
+  filler.emplace_back();
+  CHECK_FALSE(is_readable());
 }
 
 TEST_CASE("the addresses of a member change, and those of another one are refused") {
@@ -260,7 +280,6 @@ TEST_CASE("a member gets a name, and no two have the same") {
   const ChangePlan change = plan();
   REQUIRE(change.outcome == Outcome::possible);
   CHECK(change.set->change == "node 2 got the name db2 by root on node 1");
-  CHECK(change.set->format == kFormatOfSets);  // Older members take it like any other change.
   cluster.membership.in_force = std::make_shared<const MemberSet>(*change.set);
   CHECK(name_of(*cluster.membership.in_force, wish.node) == "db2");
   CHECK(plan().outcome == Outcome::fulfilled);
@@ -321,13 +340,14 @@ TEST_CASE("the format rises when every member can read it, the absent too [safet
   Cluster cluster(3, {1, 2});
   CHECK_FALSE(may_change_by_itself(cluster.membership));
   CHECK_FALSE(next_by_itself(cluster.membership, cluster.here, cluster.here).has_value());
-  for (const std::uint32_t node : {1U, 2U}) cluster.membership.reads[base::NodeId{node}] = 3;
+  for (const std::uint32_t node : {1U, 2U})
+    cluster.membership.reads[base::NodeId{node}] = kNewestFormat;
   CHECK_FALSE(next_by_itself(cluster.membership, cluster.here, cluster.here).has_value());
-  cluster.membership.reads[base::NodeId{3}] = 3;
+  cluster.membership.reads[base::NodeId{3}] = kNewestFormat;
   const auto next = next_by_itself(cluster.membership, cluster.here, cluster.here);
   REQUIRE(next.has_value());
   CHECK(may_change_by_itself(cluster.membership));
-  CHECK(next->format == 3);
+  CHECK(next->format == kNewestFormat);
   CHECK(next->after == 77);
 }
 

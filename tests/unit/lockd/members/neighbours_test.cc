@@ -26,8 +26,8 @@ const base::RingId kOther{20, NodeId{1}, 2};
 Notice notice_of(std::uint32_t node, std::uint64_t epoch, const Nodes& members) {
   Notice notice;
   notice.sender = neighbour(node);
-  notice.program = "0.2.0";
-  notice.reads = notice.in_use = kFormatOfSets;
+  notice.program = "0.11.0";
+  notice.reads = notice.in_use = kOldestFormat;
   notice.founded = kOurs;
   notice.epoch = epoch;
   notice.version = 3;
@@ -38,7 +38,7 @@ Notice notice_of(std::uint32_t node, std::uint64_t epoch, const Nodes& members) 
 
 struct Fixture {
   Neighbours neighbours;
-  OwnCluster own{neighbour(3), kOurs, 5, kFormatOfSets};
+  OwnCluster own{neighbour(3), kOurs, 5, kOldestFormat};
   base::Instant now;
 
   Nodes corrected(Nodes nodes) {
@@ -103,9 +103,7 @@ TEST_CASE_FIXTURE(Fixture, "until a change is over, whom another member may need
 }
 
 TEST_CASE_FIXTURE(Fixture, "who belongs to none yet believes the cluster that it meets") {
-  own.founded = {};
-  own.epoch = 0;
-  own.in_use = kFormatOfLists;
+  own = {.self = own.self, .founded = {}};
   neighbours.hear(now, notice_of(1, 2, {NodeId{1}, NodeId{2}}));
   CHECK(corrected({NodeId{1}, NodeId{3}}) == Nodes{NodeId{3}});
   neighbours.hear(now, notice_of(1, 4, {NodeId{1}, NodeId{2}, NodeId{3}}));
@@ -130,18 +128,18 @@ TEST_CASE_FIXTURE(
   neighbours.hear(now, other);
   CHECK(corrected({NodeId{1}, NodeId{2}, NodeId{3}}) == Nodes{NodeId{2}, NodeId{3}});
 
-  neighbours.learn_format(NodeId{2}, kFormatOfLists, own.in_use);
+  neighbours.learn_format(NodeId{2}, kOldestFormat - 1, own.in_use);
   CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{3}});
   neighbours.hear(now, notice_of(2, 1, {}));  // It was updated.
   CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{2}, NodeId{3}});
 
-  own.in_use = 3;
+  own.in_use = kNewestFormat;
   CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{3}});
 }
 
 TEST_CASE_FIXTURE(Fixture, "a downgraded node stays outside even if it has sent no notice") {
   own.in_use = kNewestFormat;
-  for (Format reads = kFormatOfLists; reads < kNewestFormat; ++reads) {
+  for (Format reads = 1; reads < kNewestFormat; ++reads) {
     neighbours = {};
     neighbours.learn_format(NodeId{2}, reads, own.in_use);
     CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{3}});
@@ -154,8 +152,8 @@ TEST_CASE_FIXTURE(Fixture, "a downgraded node stays outside even if it has sent 
 
 TEST_CASE_FIXTURE(Fixture, "a notice from before an update does not shut the updated node out") {
   neighbours.hear(now, notice_of(2, 1, {}));
-  neighbours.learn_format(NodeId{2}, kFormatOfShares, own.in_use);
-  own.in_use = kFormatOfShares;
+  neighbours.learn_format(NodeId{2}, kNewestFormat, own.in_use);
+  own.in_use = kNewestFormat;
   CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{2}, NodeId{3}});
 }
 

@@ -1,6 +1,8 @@
 #include <doctest/doctest.h>
 #include <algorithm>
 #include <chrono>
+#include <memory>
+#include <optional>
 
 #include "lockd/replica/round.h"
 #include "tests/unit/lockd/lives.h"
@@ -18,8 +20,27 @@ RingId ring(std::uint64_t n) {
 Epoch epoch(std::uint64_t number, std::uint64_t n) {
   return {number, ring(n)};
 }
-Attempt attempt(std::uint64_t number, std::uint64_t n, std::vector<Processor> members) {
-  return {epoch(number, n), std::move(members)};
+
+MemberSetPtr five_members() {
+  auto set = std::make_shared<MemberSet>();
+  set->format = kNewestFormat;
+  set->id = 55;
+  set->founded = ring(10);
+  for (std::uint32_t node = 1; node <= 5; ++node) {
+    Member& member = set->members.emplace_back();
+    member.id = base::NodeId{node};
+    member.store = store(node);
+  }
+  return set;
+}
+
+// Unless `last` says otherwise, its ring knew that the preceding epoch had been active.
+Attempt attempt(std::uint64_t number, std::uint64_t n, std::vector<Processor> members,
+                std::optional<Epoch> last = std::nullopt) {
+  auto basis = std::make_shared<Basis>();
+  basis->set = basis->last_set = five_members();
+  basis->last_active = last.value_or(epoch(number - 1, (number - 1) * 10));
+  return {epoch(number, n), std::move(members), basis};
 }
 
 // A ring of some of five nodes, and what each says.
@@ -33,17 +54,37 @@ struct Scene {
       config.nodes.push_back({base::NodeId{i}, 1, false});
     }
     config.self = base::NodeId{1};
+    config.reads = kNewestFormat;
     here.id = ring(100);
   }
 
-  Exchange& member(std::uint32_t node, std::uint64_t incarnation = 1) {
+  // Its record is empty.
+  Exchange& founder(std::uint32_t node, std::uint64_t incarnation = 1) {
     here.members.push_back(life(node, incarnation));
     std::sort(here.members.begin(), here.members.end());
     Exchange& exchange = told[life(node, incarnation)];
     exchange.fingerprint = config.fingerprint();
     exchange.lease = 2s;
     exchange.record.emplace();
+    exchange.sets.emplace();
+    exchange.sets->reads = kNewestFormat;
+    exchange.sets->store = store(node);
+    exchange.sets->has_record = true;
     return exchange;
+  }
+
+  // Its record knows that the first epoch was active.
+  Exchange& member(std::uint32_t node, std::uint64_t incarnation = 1) {
+    Exchange& exchange = founder(node, incarnation);
+    exchange.record->last_active = epoch(1, 10);
+    exchange.sets->set = five_members();
+    return exchange;
+  }
+
+  void member_without_record(std::uint32_t node) {
+    Exchange& exchange = founder(node);
+    exchange.record.reset();
+    exchange.sets->has_record = false;
   }
 
   base::Result<Choice, NoChoice> choose() const { return lockd::choose(config, here, told); }
@@ -52,14 +93,13 @@ struct Scene {
 void holds(Exchange& exchange, const Epoch& of, std::uint64_t chain, bool regular = true) {
   exchange.table.emplace();
   exchange.table->label = {of, chain};
-  exchange.delivered.push_back({attempt(of.number, of.ring.sequence, {}), regular});
+  exchange.sets->labelled = attempt(of.number, of.ring.sequence, {});
+  exchange.delivered.push_back({*exchange.sets->labelled, regular});
 }
 
 TEST_CASE("nobody ever promised anything: a cold start without a wait") {
   Scene scene;
-  scene.member(1);
-  scene.member(2);
-  scene.member(3);
+  for (std::uint32_t node = 1; node <= 5; ++node) scene.founder(node);
   const auto choice = scene.choose();
   REQUIRE(choice.has_value());
   CHECK_FALSE(choice->donor.has_value());
@@ -67,7 +107,7 @@ TEST_CASE("nobody ever promised anything: a cold start without a wait") {
   CHECK(choice->token_base == 1);
   CHECK(choice->cold_lease == 0s);
   CHECK(choice->lease_max == 2s);
-  CHECK(choice->holders.size() == 3);
+  CHECK(choice->holders.size() == 5);
 }
 
 TEST_CASE("less than a majority of configured votes chooses nothing") {
@@ -81,20 +121,25 @@ TEST_CASE("an amnesiac is a member without a vote") {
   Scene scene;
   scene.member(1);
   scene.member(2);
-  scene.member(3).record.reset();
+  scene.member_without_record(3);
   CHECK(scene.choose().error() == NoChoice::no_quorum);
-  scene.member(4).record->role = RecordRole::amnesiac;
+  scene.founder(4).sets->store = store(44);
   CHECK(scene.choose().error() == NoChoice::no_quorum);
   scene.member(5);
   CHECK(scene.choose().has_value());
 }
 
-TEST_CASE("a member of another configuration stops the round") {
-  Scene scene;
-  scene.member(1);
-  scene.member(2);
-  scene.member(3).fingerprint ^= 1;
-  CHECK(scene.choose().error() == NoChoice::different_configuration);
+TEST_CASE("a member of another configuration stops a founding, but no later round") {
+  Scene founding;
+  for (std::uint32_t node = 1; node <= 4; ++node) founding.founder(node);
+  founding.founder(5).fingerprint ^= 1;
+  CHECK(founding.choose().error() == NoChoice::not_all_here);
+
+  Scene later;
+  later.member(1);
+  later.member(2);
+  later.member(3).fingerprint ^= 1;
+  CHECK(later.choose().has_value());
 }
 
 TEST_CASE("the table of the highest epoch donates, and all of its chain hold it") {
@@ -207,7 +252,7 @@ TEST_CASE("a complete table makes its own label stand [safety rule 18]") {
   scene.told.at(life(2)).delivered = {{six, false}};
   scene.member(3).record->attempts = {six};  // Was there, delivered nothing.
   const auto choice = scene.choose();
-  CHECK(choice->refuted == 0);
+  CHECK(choice->refuted == 1);  // The table outlives its attempt [safety rule 33].
   CHECK(choice->donor == Label{epoch(6, 60), 3});
 }
 
@@ -223,7 +268,8 @@ TEST_CASE("voters write every attempt that still stands besides their own [safet
   Scene scene;
   scene.member(1).record->last_active = epoch(4, 40);
   scene.told.at(life(1)).record->attempts = {attempt(5, 50, {life(4)})};
-  scene.member(2).record->attempts = {attempt(3, 30, {life(4)}), attempt(6, 60, {life(5)})};
+  scene.member(2).record->attempts = {attempt(3, 30, {life(4)}),
+                                      attempt(6, 60, {life(5)}, epoch(4, 40))};
   scene.member(3);
   const auto choice = scene.choose();
   CHECK(choice->last_active == epoch(4, 40));
@@ -236,10 +282,10 @@ TEST_CASE("nothing is attempted when a record has no room for one more attempt")
   scene.member(2);
   Exchange& third = scene.member(3);
   for (std::uint64_t i = 1; i < kRecordAttemptsMax; ++i) {
-    third.record->attempts.push_back(attempt(i, i, {life(4)}));
+    third.record->attempts.push_back(attempt(1 + i, i, {life(4)}, epoch(1, 10)));
   }
   CHECK(scene.choose().has_value());
-  scene.told.at(life(2)).record->attempts = {attempt(100, 60, {life(5)})};
+  scene.told.at(life(2)).record->attempts = {attempt(100, 60, {life(5)}, epoch(1, 10))};
   CHECK(scene.choose().error() == NoChoice::record_full);
 }
 
@@ -248,7 +294,7 @@ TEST_CASE("fencing tokens begin above every ceiling and the donor's counter [saf
   holds(scene.member(1), epoch(5, 50), 3);
   scene.told.at(life(1)).table->next_token = 70;
   scene.member(2).record->token_ceiling = 200;
-  scene.member(3).record.reset();
+  scene.member_without_record(3);
   scene.member(4).record->token_ceiling = 90;
   CHECK(scene.choose()->token_base == 201);
   scene.told.at(life(1)).table->next_token = 300;
@@ -362,6 +408,11 @@ void write_attempt(World& world, const std::vector<std::uint32_t>& members) {
 
 using namespace std::chrono_literals;
 
+// A majority without a table starts cold at once.
+void without_table_wait(ReplicaConfig& config) {
+  config.table_wait = 0s;
+}
+
 std::uint64_t epoch_number(World& world, std::uint32_t node) {
   const std::optional<Epoch> epoch = world.replica(node).status(world.now(world[node])).epoch;
   return epoch ? epoch->number : 0;
@@ -396,9 +447,7 @@ TEST_CASE("three fresh nodes become active, and a client takes a lock") {
 
 TEST_CASE("a minority does nothing, and says so") {
   World world(5);
-  for (const std::uint32_t node : {1u, 2u}) {
-    world.start(node);
-  }
+  world.found({1, 2});
   world.install({1, 2});
   world.run(5s);
   CHECK(phase(world, 1) == ReplicaPhase::inactive);
@@ -413,10 +462,11 @@ TEST_CASE(
     "rule "
     "21]") {
   World world(3);
+  world.found();
   for (const std::uint32_t node : {1u, 2u, 3u}) {
     world[node].disk_stuck = true;
   }
-  world.start_all();
+  world.install({1, 2, 3});
   world.run(5s);
   CHECK_FALSE(in_log(*world[1].ring, kPersisted));
   CHECK_FALSE(in_log(*world[1].ring, kActivate));
@@ -431,10 +481,11 @@ TEST_CASE(
 
 TEST_CASE("a voter that can not write in time is an observer: it holds the table and has no vote") {
   World world(3);
+  world.found();
   world[3].disk_stuck = true;
-  world.start_all();
+  world.install({1, 2, 3});
   world.run(100ms);
-  CHECK(phase(world, 1) == ReplicaPhase::activating);
+  CHECK_FALSE(world.replica(3).status(world.now(world[3])).observer);
   world.run(1s);
   CHECK(phase(world, 1) == ReplicaPhase::active);
   CHECK(phase(world, 3) == ReplicaPhase::active);
@@ -445,15 +496,16 @@ TEST_CASE("a voter that can not write in time is an observer: it holds the table
 
 TEST_CASE("an amnesiac has no vote, though it counts as a member [safety rule 23]") {
   World world(3);
+  world.found();
+  world.crash(1);
   world[1].disk.reset();
   world.start(1);
-  world.start(2);
+  const std::uint64_t refused = world.replica(2).statistics().amnesiacs_refused;
   world.install({1, 2});
   world.run(3s);
   CHECK(phase(world, 2) == ReplicaPhase::inactive);
   CHECK(world.replica(1).status(world.now(world[1])).amnesiac);
-  CHECK(world.replica(2).statistics().amnesiacs_refused > 0);
-  world.start(3);
+  CHECK(world.replica(2).statistics().amnesiacs_refused > refused);
   world.install({1, 2, 3});
   world.run(3s);
   CHECK(phase(world, 2) == ReplicaPhase::active);
@@ -482,8 +534,9 @@ TEST_CASE("the record says attempted before the epoch is active, and active soon
 
 TEST_CASE("a late write of an attempt never lands on that of a newer one [safety rule 22]") {
   World world(3);
+  world.found();
   world[1].disk_stuck = true;
-  world.start_all();
+  world.install({1, 2, 3});
   world.settle();
   REQUIRE(world[1].writing.has_value());
   const RingId first = world[1].writing->record.attempts.back().epoch.ring;
@@ -499,9 +552,10 @@ TEST_CASE("a late write of an attempt never lands on that of a newer one [safety
 
 TEST_CASE("a write that failed leaves no PERSISTED behind") {
   World world(3);
+  world.found();
   world[1].disk_stuck = true;
   world[3].disk_stuck = true;
-  world.start_all();
+  world.install({1, 2, 3});
   world.settle();
   REQUIRE(world[1].writing.has_value());
   world.replica(1).handle_record_written(world.now(world[1]), world[1].writing->id, false);
@@ -536,7 +590,7 @@ TEST_CASE(
   world.settle();
   CHECK(world.replica(2).statistics().before_activate_ignored == 1);
   CHECK(world.replica(2).statistics().foreign_ring_ignored == 1);
-  CHECK(world.replica(2).statistics().applied == 1);  // The COLD_END of a fresh cluster.
+  CHECK(world.replica(2).statistics().applied == 4);  // Three NODE_PRESENT and a COLD_END.
 }
 
 TEST_CASE("commands under way when the ring changes are sent again, and applied once") {
@@ -618,7 +672,7 @@ TEST_CASE(
 }
 
 TEST_CASE("the record does not forget an attempt that may have been active [safety rule 20]") {
-  World world(3);
+  World world(3, without_table_wait);
   world.start_all();
   world.settle();
   open(world, 3);
@@ -709,13 +763,9 @@ TEST_CASE("cold is in the table: a change of ring does not end it early [safety 
 
 TEST_CASE(
     "a node that has been up for days counts a cold start from the cold ring [safety rule 52]") {
-  World world(5);
-  for (const std::uint32_t node : {1u, 2u, 3u, 4u, 5u}) {
-    world.start(node);
-  }
+  World world(5, without_table_wait);
+  world.found({4, 5});
   world.install({4, 5});
-  world.install({1, 2, 3});
-  world.settle();
   world.run(10s);
   TestSession session = open(world, 2);
   const RequestId lock = acquire(world, 2, session, "k");
@@ -751,13 +801,14 @@ TEST_CASE(
   CHECK(world.replica(1).statistics().snapshots_loaded == 1);
 }
 
-TEST_CASE("members with other votes attempt nothing, and say why") {
+TEST_CASE("founders with other votes attempt nothing, and say why") {
   World world(3);
   world[3].config.nodes[0].votes = 2;
   world.start_all();
   world.settle();
   CHECK(phase(world, 1) == ReplicaPhase::inactive);
-  CHECK(world.replica(1).status(world.now(world[1])).different_configuration);
+  CHECK(world.replica(1).status(world.now(world[1])).not_founded);
+  CHECK(world.replica(1).status(world.now(world[1])).lists_differ);
 }
 
 TEST_CASE("bytes that are no message are counted and dropped by all alike") {

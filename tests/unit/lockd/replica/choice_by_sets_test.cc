@@ -1,4 +1,4 @@
-// What members of a ring conclude when the cluster has member sets [safety rules 27 to 46]:
+// What members of a ring conclude about member sets [safety rules 27 to 45]:
 // situations that random histories hardly meet, each by its EXCHANGEs.
 #include <doctest/doctest.h>
 
@@ -27,6 +27,7 @@ Epoch epoch(std::uint64_t number) {
 MemberSet set_of(std::uint32_t version, Ids members, std::uint64_t after = 0) {
   MemberSet set;
   set.version = version;
+  set.format = kNewestFormat;
   set.id = 100 + version;
   set.after = after;
   set.founded = epoch(1).ring;
@@ -64,7 +65,7 @@ struct Scene {
   Scene() {
     for (std::uint32_t i = 1; i <= 3; ++i) config.nodes.push_back({base::NodeId{i}, 1, false});
     config.self = base::NodeId{1};
-    config.reads = kFormatOfSets;
+    config.reads = kNewestFormat;
     here.id = {5000, base::NodeId{1}, 555};
   }
 
@@ -76,6 +77,7 @@ struct Scene {
     exchange.lease = 2s;
     exchange.record.emplace();
     exchange.sets.emplace();
+    exchange.sets->reads = kNewestFormat;
     exchange.sets->store = store(node);
     exchange.sets->has_record = true;
     return exchange;
@@ -392,75 +394,24 @@ TEST_CASE("two clusters in one ring do nothing until they are apart") {
   CHECK(scene.choose().error() == NoChoice::two_clusters);
 }
 
-// Three nodes whose cluster uses the first format, and was active.
-struct Listed : Scene {
-  Listed() {
-    for (const std::uint32_t node : {1U, 2U, 3U}) fresh(node).record->last_active = epoch(7);
-  }
-};
-
-TEST_CASE_FIXTURE(
-    Listed, "the first format ends when all are here, and all have written [safety rule 46]") {
-  const auto choice = choose();
-  REQUIRE(choice.has_value());
-  REQUIRE(choice->basis != nullptr);
-  CHECK(choice->basis->set->format == kFormatOfSets);
-  CHECK(choice->basis->set->version == 1);
-  CHECK_FALSE(enough(*choice, {1, 2}));
-  CHECK(enough(*choice, {1, 2, 3}));
+TEST_CASE("a cluster is founded in the highest format that all founders read") {
+  Scene scene;
+  for (const std::uint32_t node : {1U, 2U, 3U}) scene.fresh(node);
+  CHECK(scene.choose()->basis->set->format == kNewestFormat);
+  scene.at(2).sets->reads = kOldestFormat;
+  CHECK(scene.choose()->basis->set->format == kOldestFormat);
 }
 
-TEST_CASE_FIXTURE(Listed,
-                  "a disk without a vote gets one when the first format ends [safety rule 46]") {
-  at(3).sets->role = RecordRole::amnesiac;
-  at(3).record->role = RecordRole::amnesiac;
-  const auto choice = choose();
-  REQUIRE(choice.has_value());
-  CHECK(choice->basis->set->members[2].store == store(3));
-  at(2).sets->role = RecordRole::amnesiac;
-  at(2).record->role = RecordRole::amnesiac;
-  CHECK(choose().error() == NoChoice::no_quorum);
-}
-
-TEST_CASE_FIXTURE(Listed, "while somebody runs an older version the first format goes on") {
-  at(3).sets.reset();
-  const auto choice = choose();
-  REQUIRE(choice.has_value());
-  CHECK(choice->basis == nullptr);
-  CHECK(enough(*choice, {1, 2}));
-}
-
-TEST_CASE_FIXTURE(Listed, "and while somebody is away, or its disk does not write") {
-  SUBCASE("away") {
-    told.erase(life(3));
-    here.members.pop_back();
-  }
-  SUBCASE("a disk that was missing a moment ago") {
-    at(1).sets->holds_off = true;
+TEST_CASE("a founder that is still listening, or has no record, postpones the founding") {
+  Scene scene;
+  for (const std::uint32_t node : {1U, 2U, 3U}) scene.fresh(node);
+  SUBCASE("listening") {
+    scene.at(1).sets->holds_off = true;
   }
   SUBCASE("no record") {
-    at(3).sets->has_record = false;
+    scene.at(3).sets->has_record = false;
   }
-  const auto choice = choose();
-  REQUIRE(choice.has_value());
-  CHECK(choice->basis == nullptr);
-}
-
-TEST_CASE_FIXTURE(Listed, "lists that differ stop the first format, as ever") {
-  at(3).fingerprint ^= 1;
-  CHECK(choose().error() == NoChoice::different_configuration);
-}
-
-TEST_CASE("what is said without sets does not count once an epoch with a set is known") {
-  Scene scene;
-  scene.member(1, 7, kThree);
-  scene.member(2, 7, kThree);
-  // An older version has founded alone with this node's list, as it did.
-  scene.fresh(3).record->last_active = epoch(9);
-  const auto choice = scene.choose();
-  REQUIRE(choice.has_value());
-  CHECK(choice->last_active == epoch(7));
-  CHECK(choice->basis->set->id == kThree->id);
+  CHECK(scene.choose().error() == NoChoice::not_all_here);
 }
 
 }  // namespace

@@ -14,8 +14,7 @@ using std::chrono::years;
 constexpr base::WallTime kToday = base::TokenClock::kOrigin + years(1);
 
 struct Timed : World {
-  explicit Timed(Format reads = kNewestFormat)
-      : World(3, [=](ReplicaConfig& config) { config.reads = reads; }) {
+  Timed() : World(3) {
     for (auto& [id, host] : hosts()) host.wall_offset = kToday;
     start_all();
     run(100ms);
@@ -111,25 +110,13 @@ TEST_CASE("wrong clocks neither lower nor exhaust tokens, nor stop grants [safet
   }
 }
 
-TEST_CASE("format 11 takes neither tokens nor drift from the clock claims") {
-  Timed world(11);
-  world[1].config.reads = world[2].config.reads = kNewestFormat;
-  const std::uint64_t ceiling = world[1].disk->token_ceiling;
-  world.cold_start();
-  CHECK(world[1].disk->token_ceiling == ceiling + kTokenRangeOfSets);
-  CHECK(world[1].disk->drift_max_ppm == 0);
-}
-
-TEST_CASE("a recovery adds headroom unless the old tokens followed the clock") {
+TEST_CASE("a recovery adds headroom unless the old tokens stayed below the clock") {
   constexpr std::uint64_t kHeadroom = std::uint64_t{1} << 32U;
-  for (const Format format : {Format{11}, kNewestFormat}) {
-    Record old = *Timed(format)[1].disk;
-    old.token_ceiling = 1000;
-    CHECK(recovered_legacy(old, {2000, 1s}).token_ceiling ==
-          (format == 11 ? 1000 + kHeadroom : 2000));
-    CHECK(recovered_legacy(old, {0, 1s}).token_ceiling == 1000 + kHeadroom);
-    CHECK(recovered_legacy(old, {0, 1s}).lease == 2s);
-  }
+  Record old = *Timed()[1].disk;
+  old.token_ceiling = 1000;
+  CHECK(recovered_legacy(old, {2000, 1s}).token_ceiling == 2000);
+  CHECK(recovered_legacy(old, {0, 1s}).token_ceiling == 1000 + kHeadroom);
+  CHECK(recovered_legacy(old, {0, 1s}).lease == 2s);
 }
 
 TEST_CASE("the largest drift counts, also in a cold start without its node [safety rule 81]") {

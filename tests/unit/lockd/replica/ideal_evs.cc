@@ -16,6 +16,7 @@ World::World(std::size_t n, const Tweak& tweak) {
     config.nodes.push_back({NodeId{static_cast<std::uint32_t>(i)}, 1, false});
   }
   config.cluster.fill(7);
+  config.reads = kNewestFormat;
   config.digest_interval = 2;
   if (tweak) {
     tweak(config);
@@ -77,6 +78,25 @@ void World::start_all() {
     all.push_back(base::value(id));
   }
   install(all);
+}
+
+void World::found(const std::vector<std::uint32_t>& outside) {
+  start_all();
+  settle();
+  std::vector<std::uint32_t> others;
+  for (auto& [id, host] : hosts_) {
+    const std::uint32_t node = base::value(id);
+    REQUIRE(host.replica->phase() == ReplicaPhase::active);
+    if (std::ranges::contains(outside, node)) {
+      crash(node);
+      start(node);
+    } else {
+      others.push_back(node);
+    }
+  }
+  if (outside.empty()) return;
+  install(others);
+  settle();
 }
 
 void World::crash(std::uint32_t node) {
@@ -273,14 +293,9 @@ void World::write(std::uint32_t node) {
   if (power && !power(host)) {
     return;
   }
-  const Record& record = host.writing->record;
-  if (record.has_sets()) {
-    const std::optional<SetRecord> read = decode_set_record(encode_set_record(record, {}));
-    REQUIRE(read.has_value());
-    host.disk = read->record;
-  } else {
-    host.disk = decode_record(encode_record(record));
-  }
+  const auto read = decode_set_record(encode_set_record(host.writing->record, {}));
+  REQUIRE(read.has_value());
+  host.disk = read->record;
   CHECK(host.disk == host.writing->record);
   const std::uint64_t id = host.writing->id;
   host.writing.reset();

@@ -92,6 +92,9 @@ class World {
 
   void start_all();
 
+  // All nodes found the cluster. Then `outside` restart, and the others go on without them.
+  void found(const std::vector<std::uint32_t>& outside = {});
+
   // How members that come from one ring part with it. Sequence numbers count the ring's log from 0.
   struct Parting {
     std::size_t regular =

@@ -26,7 +26,7 @@ struct MembersTally : Tally {
 class MembersHistory : public History, private ReplicaObserver {
  public:
   MembersHistory(std::uint64_t seed, MembersTally& tally)
-      : History(seed, tally, 3, kFormatOfSets), seen_(tally.seen) {
+      : History(seed, tally, 3, kNewestFormat), seen_(tally.seen) {
     for (auto& [id, host] : world_.hosts()) world_.crash(base::value(id));
     const std::uint64_t kind = random_.below(4);
     if (kind == 0) {
@@ -103,7 +103,7 @@ class MembersHistory : public History, private ReplicaObserver {
     ++seen_["update.clusters"];
     updating_ = true;
     for (auto& [id, host] : world_.hosts()) {
-      host.config.reads = kFormatOfLists;
+      host.config.reads = kOldestFormat;
       world_.new_disk(base::value(id), RecordRole::voter);
       start(base::value(id));
     }
@@ -162,16 +162,24 @@ class MembersHistory : public History, private ReplicaObserver {
     }
   }
 
+  static bool knows_newest_format(const Record& record) {
+    return (record.set && record.set->format == kNewestFormat) ||
+           std::ranges::any_of(record.attempts, [](const Attempt& attempt) {
+             return attempt.basis->set->format == kNewestFormat;
+           });
+  }
+
   void come_back(Host& host) {
     const std::uint32_t node = base::value(host.self.node);
-    if (host.config.reads < kFormatOfSets) {
+    if (host.config.reads < kNewestFormat) {
       if (random_.chance(1, 2)) {
         ++seen_["update.nodes"];
-        host.config.reads = kFormatOfSets;
+        host.config.reads = kNewestFormat;
       }
-    } else if (!host.disk->has_sets() && updating_ && random_.chance(1, 6)) {
+    } else if (updating_ && !knows_newest_format(*host.disk) && random_.chance(1, 6)) {
       ++seen_["update.back"];
-      host.config.reads = kFormatOfLists;
+      host.config.reads = kOldestFormat;
+      gone_back_.insert(host.self.node);
     }
     if (random_.chance(1, 4)) {
       change_disk(host);
@@ -205,7 +213,7 @@ class MembersHistory : public History, private ReplicaObserver {
     }
     // What is in doubt needs its majority too.
     const auto bears_it = [&](const Attempt& attempt) {
-      return !attempt.basis || is_majority(*attempt.basis->set, left);
+      return is_majority(*attempt.basis->set, left);
     };
     const auto bear_it = [&](const auto& entry) {
       const Host& host = entry.second;
@@ -223,7 +231,7 @@ class MembersHistory : public History, private ReplicaObserver {
 
   void tell_notices() {
     for (auto& [from, sender] : world_.hosts()) {
-      if (!runs(sender) || sender.config.reads < kFormatOfSets) continue;
+      if (!runs(sender)) continue;
       for (auto& [to, receiver] : world_.hosts()) {
         if (!runs(receiver) || from == to || random_.chance(1, 3)) continue;
         receiver.replica->handle_notice(world_.now(receiver), sender.replica->notice());
@@ -236,7 +244,6 @@ class MembersHistory : public History, private ReplicaObserver {
     if (!runs(world_[node]) || world_.replica(node).table() == nullptr) return;
     Replica& replica = world_.replica(node);
     const Membership* membership = replica.table()->membership();
-    if (membership == nullptr) return;
     if (planned_ && random_.chance(1, 2)) {
       submit(replica, node, *std::exchange(planned_, {}));
       return;
@@ -344,7 +351,7 @@ class MembersHistory : public History, private ReplicaObserver {
 
   void activated(const Epoch& epoch, const std::vector<Processor>&, const std::vector<Processor>&,
                  const Activate& activate, const evs::Configuration& configuration) override {
-    if (configuration.kind != evs::ConfigurationKind::regular || !activate.set) return;
+    if (configuration.kind != evs::ConfigurationKind::regular) return;
     const MemberSet& set = *activate.set;
     if (epoch.number <= last_epoch_) return;
     if (last_set_ && set.id != last_set_->id) ++seen_["change.in_force"];
@@ -369,6 +376,7 @@ class MembersHistory : public History, private ReplicaObserver {
       const bool told_off =
           host.replica->neighbours().keeps_out(host.replica->own_cluster()) != nullptr;
       for (const Member& member : set.members) {
+        if (set.format == kNewestFormat && gone_back_.contains(member.id)) continue;
         if (told_off || set.find(id) == nullptr || allows(host, member.id)) continue;
         fail("node " + base::to_string(id) + " lets nobody in from member " +
              base::to_string(member.id) + everybody());
@@ -387,8 +395,8 @@ class MembersHistory : public History, private ReplicaObserver {
     healing_ = true;
     for (auto& [id, host] : world_.hosts()) {
       host.frozen = false;
-      if (host.config.reads < kFormatOfSets) crash(host);
-      host.config.reads = kFormatOfSets;
+      if (host.config.reads < kNewestFormat) crash(host);
+      host.config.reads = kNewestFormat;
       if (host.up && host.replica->status(world_.now(host)).phase == ReplicaPhase::stopped) return;
       if (host.up && host.replica->ring_nodes().size() == 1) crash(host);
       if (host.disk->role == RecordRole::removed) {
@@ -438,17 +446,15 @@ class MembersHistory : public History, private ReplicaObserver {
                to_string(record.last_active) + (record.set ? " " + text(*record.set) : "");
       for (const Attempt& attempt : record.attempts) {
         found += " in doubt " + to_string(attempt.epoch);
-        if (attempt.basis)
-          found += (attempt.basis->by_all ? " all " : " ") + text(*attempt.basis->set);
+        found += (attempt.basis->by_all ? " all " : " ") + text(*attempt.basis->set);
       }
       for (const Overruled& over : record.overruled) found += " over " + to_string(over.epoch);
       if (!host.up) continue;
       const ReplicaStatus status = host.replica->status(world_.now(host));
       found += "\n    " + std::string(to_string(status.phase)) +
                (status.not_founded ? " not founded" : "") +
-               (status.different_configuration ? " different configuration" : "") +
-               (status.record_full ? " full" : "") + (status.two_clusters ? " two clusters" : "") +
-               " ring";
+               (status.lists_differ ? " lists differ" : "") + (status.record_full ? " full" : "") +
+               (status.two_clusters ? " two clusters" : "") + " ring";
       for (const Processor& member : host.ring->configuration.members) {
         found += " " + base::to_string(member.node);
       }
@@ -462,7 +468,6 @@ class MembersHistory : public History, private ReplicaObserver {
     for (auto& [id, host] : world_.hosts()) {
       if (host.replica->table() == nullptr) continue;
       const Membership* membership = host.replica->table()->membership();
-      if (membership == nullptr) return;
       const MembersStatus status = host.replica->members();
       for (const Disk& disk : status.disks) {
         MemberWish wish;
@@ -483,6 +488,7 @@ class MembersHistory : public History, private ReplicaObserver {
   bool healing_ = false;
   bool updating_ = false;                   // From old versions, node by node.
   std::map<std::uint32_t, Record> drawer_;  // Disks that were taken out.
+  std::set<NodeId> gone_back_;              // The format may have risen without them.
   std::optional<MemberSet> planned_;
   std::uint64_t last_epoch_ = 0;
   std::optional<MemberSet> last_set_;

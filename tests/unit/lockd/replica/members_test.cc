@@ -1,5 +1,5 @@
 // Clusters whose members change, over the ideal ring: foundings, changes, disks [safety rules 27 to
-// 46].
+// 45].
 #include <doctest/doctest.h>
 
 #include <chrono>
@@ -14,10 +14,6 @@ namespace lockd::test {
 namespace {
 
 using namespace std::chrono_literals;
-
-void with_sets(ReplicaConfig& config) {
-  config.reads = kFormatOfSets;
-}
 
 const MemberSet& set_in_force(World& world, std::uint32_t node) {
   const MembersStatus status = world.replica(node).members();
@@ -64,7 +60,7 @@ ChangePlan ask(World& world, std::uint32_t node, const MemberWish& wish) {
 
 // Three members, all active, and the wait after the founding is over.
 struct Founded : World {
-  Founded() : World(3, with_sets) {
+  Founded() : World(3) {
     start_all();
     carry_changes();
     REQUIRE(replica(1).table() != nullptr);
@@ -72,10 +68,7 @@ struct Founded : World {
 };
 
 TEST_CASE("who would found a cluster alone listens for its own first [safety rule 27]") {
-  World world(1, [](ReplicaConfig& config) {
-    with_sets(config);
-    config.listen_first = 2s;
-  });
+  World world(1, [](ReplicaConfig& config) { config.listen_first = 2s; });
   world[1].disk->lease_max = 2s;  // As "lockd init" leaves it.
   world.start_all();
   world.carry_changes();
@@ -90,7 +83,7 @@ TEST_CASE("who would found a cluster alone listens for its own first [safety rul
   SUBCASE("its cluster is there") {
     Notice notice;
     notice.sender = {NodeId{2}, base::Incarnation{7}};
-    notice.reads = notice.in_use = kFormatOfSets;
+    notice.reads = notice.in_use = kNewestFormat;
     notice.founded = {9, NodeId{1}, 9};
     notice.epoch = 5;
     notice.done = true;
@@ -106,10 +99,8 @@ TEST_CASE("who would found a cluster alone listens for its own first [safety rul
 // A cluster of the nodes 1 to `size` that hears another one with the same uuid.
 struct BesideAnother : World {
   BesideAnother(std::uint32_t size, bool unconfirmed)
-      : World(size, [unconfirmed](ReplicaConfig& config) {
-          with_sets(config);
-          config.founding_unconfirmed = unconfirmed;
-        }) {
+      : World(size,
+              [unconfirmed](ReplicaConfig& config) { config.founding_unconfirmed = unconfirmed; }) {
     start_all();
     carry_changes();
     REQUIRE(phase(*this, 1) == ReplicaPhase::active);
@@ -119,7 +110,7 @@ struct BesideAnother : World {
   void hear(const std::vector<std::uint32_t>& members, std::uint32_t version, bool active = true) {
     Notice notice;
     notice.sender = {NodeId{members.back()}, base::Incarnation{7}};
-    notice.reads = notice.in_use = kFormatOfSets;
+    notice.reads = notice.in_use = kNewestFormat;
     notice.founded = {99, NodeId{members.front()}, 99};
     notice.epoch = 5;
     notice.version = version;
@@ -190,7 +181,7 @@ TEST_CASE("the original cluster does not yield to an accidental one [safety rule
 }
 
 TEST_CASE("all who are listed found a cluster, and know its members [safety rule 27]") {
-  World world(3, with_sets);
+  World world(3);
   world.start_all();
   world.carry_changes();
   for (const std::uint32_t node : {1U, 2U, 3U}) {
@@ -203,7 +194,7 @@ TEST_CASE("all who are listed found a cluster, and know its members [safety rule
 }
 
 TEST_CASE("a majority of the list founds nothing, and says who is missing [safety rule 27]") {
-  World world(3, with_sets);
+  World world(3);
   world.start(1);
   world.start(2);
   world.install({1, 2});
@@ -435,10 +426,8 @@ TEST_CASE(
   CHECK(set_in_force(world, 3).members[1].votes == 1);
 }
 
-TEST_CASE(
-    "a cluster of old versions goes on, and changes with the last that is updated [safety rule "
-    "46]") {
-  World world(3);
+TEST_CASE("the format rises when the last node is updated, and no lock is lost [safety rule 45]") {
+  World world(3, [](ReplicaConfig& config) { config.reads = kOldestFormat; });
   world.start_all();
   world.settle();
   TestSession session = open(world, 1);
@@ -447,7 +436,7 @@ TEST_CASE(
   const std::optional<Token> token = granted(world[1], session, lock);
   REQUIRE(token.has_value());
   for (const std::uint32_t node : {2U, 3U, 1U}) {
-    CHECK(world.replica(2).members().in_force == nullptr);
+    CHECK(set_in_force(world, 2).format == kOldestFormat);
     world.crash(node);
     std::vector<std::uint32_t> others;
     for (const std::uint32_t other : {1U, 2U, 3U}) {
@@ -456,25 +445,19 @@ TEST_CASE(
     world.install(others);
     world.carry_changes();
     CHECK(phase(world, others.front()) == ReplicaPhase::active);
-    world[node].config.reads = kFormatOfSets;
+    world[node].config.reads = kNewestFormat;
     world.start(node);
     world.install({1, 2, 3});
     world.carry_changes();
     for (const std::uint32_t one : {1U, 2U, 3U}) CHECK(phase(world, one) == ReplicaPhase::active);
   }
-  CHECK(set_in_force(world, 1).version == 1);
-  CHECK(set_in_force(world, 1).format == kFormatOfSets);
+  CHECK(set_in_force(world, 1).version == 2);
+  CHECK(set_in_force(world, 1).format == kNewestFormat);
   CHECK(world.replica(3).table()->find_lock(session.id, lock)->token == *token);
 }
 
 TEST_CASE("one member holds the format until it confirms the update [safety rule 107]") {
-  Format old = feature::shared_format_hold.format;
-  SUBCASE("the member set has the hold too") {}
-  SUBCASE("only the node has the hold") {
-    --old;
-  }
-  World world(3);
-  for (const std::uint32_t node : {1U, 2U, 3U}) world[node].config.reads = old;
+  World world(3, [](ReplicaConfig& config) { config.reads = kOldestFormat; });
   world.start_all();
   world.carry_changes();
   for (const std::uint32_t node : {2U, 3U, 1U}) {
@@ -490,125 +473,48 @@ TEST_CASE("one member holds the format until it confirms the update [safety rule
   world.carry_changes();
   world.install({1, 2, 3});
   world.carry_changes();
-  CHECK(set_in_force(world, 1).format == old);
+  CHECK(set_in_force(world, 1).format == kOldestFormat);
 
   world.replica(2).confirm_update();
   world.carry_changes();
   CHECK(set_in_force(world, 1).format == kNewestFormat);
 }
 
-// Five nodes were updated. The power failed when the disks with a bit in `written` had the first
-// set.
-struct HalfUpdated : World {
-  explicit HalfUpdated(std::uint32_t written) : World(5) {
-    start_all();
-    settle();
-    for (std::uint32_t node = 1; node <= 5; ++node) {
-      crash(node);
-      with_sets((*this)[node].config);
-      (*this)[node].disk_stuck = (written >> (node - 1)) % 2 == 0;
-    }
-    start_all();
-    settle();
-    for (std::uint32_t node = 1; node <= 5; ++node) {
-      REQUIRE((*this)[node].disk->has_sets() != (*this)[node].disk_stuck);
-      crash(node);
-      (*this)[node].disk_stuck = false;
-    }
-  }
-};
-
-TEST_CASE("a majority goes on whoever has written the first set [safety rule 46]") {
-  for (std::uint32_t written = 0; written < 32; ++written) {
-    for (const bool lost : {false, true}) {
-      CAPTURE(written);
-      CAPTURE(lost);
-      HalfUpdated world(written);
-      for (const std::uint32_t node : {1U, 2U, 3U}) world.start(node);
-      world.install({1, 2, 3});
-      world.carry_changes();
-      CHECK(phase(world, 1) == ReplicaPhase::active);
-
-      for (const std::uint32_t node : {4U, 5U}) {
-        if (lost) world.new_disk(node, RecordRole::amnesiac);
-        world.start(node);
-      }
-      world.install({1, 2, 3, 4, 5});
-      world.carry_changes();
-      CHECK(phase(world, 5) == ReplicaPhase::active);
-      CHECK(members_of(set_in_force(world, 5)).size() == 5);
-    }
+TEST_CASE("the last release founds a cluster with this one, in its own format") {
+  for (const std::uint32_t old : {1U, 3U}) {
+    World world(3);
+    world[old].config.reads = kOldestFormat;
+    world.found();
+    world.carry_changes();
+    CHECK(set_in_force(world, 2).format == kOldestFormat);
   }
 }
 
-TEST_CASE("disks that have lost their store ids in the step to sets go on without the others") {
-  HalfUpdated world(0b11000);
-  for (const std::uint32_t node : {1U, 2U, 3U}) world[node].disk->store.fill(0xff);
-  world.start_all();
-  world.carry_changes();
-  CHECK(phase(world, 1) == ReplicaPhase::inactive);
-
-  for (const std::uint32_t node : {4U, 5U}) world.crash(node);
-  world.install({1, 2, 3});
-  world.carry_changes();
-  CHECK(phase(world, 1) == ReplicaPhase::active);
-
-  for (const std::uint32_t node : {4U, 5U}) world.start(node);
-  world.install({1, 2, 3, 4, 5});
-  world.carry_changes();
-  CHECK(phase(world, 5) == ReplicaPhase::active);
-  CHECK(members_of(set_in_force(world, 5)).size() == 5);
-}
-
-TEST_CASE("an old version in a cluster with sets keeps still, and is let in when it is updated") {
+TEST_CASE("a node that cannot read the format stays outside until it is updated [safety rule 45]") {
   Founded world;
   world.crash(3);
-  world[3].config.reads = kFormatOfLists;
-  world[3].disk->role = RecordRole::amnesiac;  // It finds no record that it could read.
-  world[3].disk->set = nullptr;
+  world[3].config.reads = kOldestFormat;
   world.start(3);
   world.install({1, 2, 3});
   world.carry_changes();
   CHECK(phase(world, 1) == ReplicaPhase::active);
-  CHECK(phase(world, 3) == ReplicaPhase::inactive);
   CHECK(ring_nodes(world, 1) == std::vector<std::uint32_t>{1, 2});
 
   world.crash(3);
-  world[3].config.reads = kFormatOfSets;
+  world[3].config.reads = kNewestFormat;
   world.start(3);
   world.replica(1).handle_notice(world.now(world[1]), world.replica(3).notice());
   CHECK(ring_nodes(world, 1) == std::vector<std::uint32_t>{1, 2, 3});
 }
 
-TEST_CASE("a disk that does not write keeps the first format, and stops nobody [safety rule 46]") {
-  World world(3);
-  world.start_all();
-  world.settle();
-  for (const std::uint32_t node : {1U, 2U, 3U}) {
-    world.crash(node);
-    world[node].config.reads = kFormatOfSets;
-    world.start(node);
-  }
-  world[2].disk_stuck = true;
-  world.install({1, 2, 3});
-  world.settle();
-  CHECK(phase(world, 1) != ReplicaPhase::active);
-  for (int i = 0; i < 20; ++i) {
-    world.run(100ms);
-    world.carry_changes();
-  }
-  CHECK(phase(world, 1) == ReplicaPhase::active);
-  CHECK(world.replica(1).members().in_force == nullptr);
-}
-
-// The nodes of a cluster in format 1 have been updated, and have just formed their first ring.
+// The nodes of a cluster have been updated, and the last one has just entered the ring.
 struct JustUpdated : World {
-  JustUpdated() : World(3, [](ReplicaConfig& config) { config.hold_off = 3s; }) {
+  JustUpdated() : World(3, [](ReplicaConfig& config) { config.reads = kOldestFormat; }) {
     start_all();
     for (const std::uint32_t node : {1U, 2U, 3U}) {
       settle();
       crash(node);
-      with_sets((*this)[node].config);
+      (*this)[node].config.reads = kNewestFormat;
       start(node);
       install({1, 2, 3});
     }
@@ -622,58 +528,43 @@ struct JustUpdated : World {
     }
   }
 
-  bool is_upgraded() { return is_member_set((*this)[1].disk->set) && replica(1).members().done; }
+  bool has_risen() {
+    return (*this)[1].disk->set->format == kNewestFormat && replica(1).members().done;
+  }
 };
 
-TEST_CASE("an upgrade from format 1 is retried wherever a partition interrupted it") {
-  bool was_upgraded = false;
-  for (int turns = 0; !was_upgraded; ++turns) {
+TEST_CASE("a rise of the format is retried wherever a partition interrupted it") {
+  bool had_risen = false;
+  for (int turns = 0; !had_risen; ++turns) {
     CAPTURE(turns);
-    REQUIRE(turns < 20);
+    REQUIRE(turns < 40);
     JustUpdated world;
-    for (int i = 0; i < turns; ++i) world.turn();
-    was_upgraded = world.is_upgraded();
+    for (int i = 0; i < turns; ++i) {
+      if (world.replica(1).poll_new_ring()) world.install({1, 2, 3});
+      world.turn();
+    }
+    had_risen = world.has_risen();
 
-    // Each node delivers its last messages alone, after the attempt has timed out.
+    // Each node delivers its last messages alone.
     world.order(1);
     const World::Parting alone{.all = world[1].ring->stable};
-    world.pass(600ms);
-    for (auto& [id, host] : world.hosts()) host.replica->handle_timeout(world.now(host));
     for (const std::uint32_t node : {1U, 2U, 3U}) world.install({node}, {{node, alone}});
     world.install({1, 2, 3});
     world.run_with_ring_changes(1s);
     TestSession session = open(world, 2);
     const RequestId request = acquire(world, 2, session, "a");
-    world.run_with_ring_changes(4s);
-    CHECK(world.is_upgraded());
+    world.run_with_ring_changes(1s);
+    CHECK(world.has_risen());
     CHECK(granted(world[2], session, request).has_value());
   }
 }
 
-TEST_CASE("a postponed upgrade from format 1 does not keep changing the ring") {
+TEST_CASE("a disk that does not write delays neither the rise of the format nor any grant") {
   JustUpdated world;
   world[2].disk_stuck = true;
-  world.run_with_ring_changes(2s);
-  REQUIRE(phase(world, 1) == ReplicaPhase::active);
-
-  SUBCASE("the node with the stuck disk is switched off") {
-    world.crash(2);
-    world.install({1, 3});
-  }
-  SUBCASE("another node holds the format") {
-    world.replica(3).set_format_hold(true);
-  }
-  SUBCASE("the disk stays stuck") {}
-  world.run_with_ring_changes(5s);
+  world.run_with_ring_changes(1s);
+  CHECK(world.has_risen());
   CHECK(phase(world, 1) == ReplicaPhase::active);
-  CHECK_FALSE(world.is_upgraded());
-
-  world[2].disk_stuck = false;
-  if (!world[2].up) world.start(2);
-  world.replica(3).set_format_hold(false);
-  world.install({1, 2, 3});
-  world.run_with_ring_changes(7s);
-  CHECK(world.is_upgraded());
 }
 
 }  // namespace

@@ -80,9 +80,8 @@ TEST_CASE("nodes of one cluster with the same nodes, votes and limits have one f
   CHECK(one.fingerprint() != other.fingerprint());
 }
 
-// Nodes of different versions keep one table. So whoever changes a limit needs a new format, and
-// this test then says what each format has.
-TEST_CASE("the limits of the table are those of the formats 1 and 2") {
+// Founders compare the fingerprint, and they may run different versions.
+TEST_CASE("the fingerprint of the table's limits is that of the last release") {
   CHECK(StateLimits().fingerprint() == 15'556'371'665'209'996'403u);
 }
 
@@ -106,6 +105,9 @@ std::vector<RingMessage> one_of_each() {
   exchange.delivered = {{{{3, sample_ring(1)}, {sample_life(1), sample_life(2)}}, true}};
   exchange.forgotten = 2;
   Activate activate;
+  activate.set.emplace().format = kNewestFormat;
+  activate.reads = {{base::NodeId{1}, kNewestFormat}};
+  activate.leases.limit = 2s;
   activate.number = 5;
   activate.donor = Label{{3, sample_ring(1)}, 8};
   activate.departures = {{sample_life(3), sample_ring(1)}};

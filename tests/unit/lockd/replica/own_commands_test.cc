@@ -25,9 +25,9 @@ Release take_back(std::uint64_t id, std::uint64_t lock) {
 }
 
 // The commands that it wants to send in the next ring.
-std::vector<Command::Body> sent(OwnCommands& own, Format format = kNewestFormat) {
+std::vector<Command::Body> sent(OwnCommands& own) {
   std::vector<Command::Body> bodies;
-  while (const auto message = own.next(ring(2), format, false, kRoom)) {
+  while (const auto message = own.next(ring(2), kNewestFormat, false, kRoom)) {
     bodies.push_back(std::get<Ordered>(decode_ring_message(*message)->body).command.body);
   }
   return bodies;
@@ -78,31 +78,6 @@ TEST_CASE(
   const std::vector<Command::Body> bodies = sent(own);
   REQUIRE(bodies.size() == 3);
   CHECK(std::get<Acquire>(bodies[0]).request.id == RequestId{3});
-}
-
-TEST_CASE("below the format of shares a command is said as older versions understand it") {
-  const Open open{OpenNumber{1}, secret(1), instance(1), 1000, 50, 7, "prog", {20, 30}};
-  for (const Format format : {kFormatOfLists, kFormatOfSets, kFormatOfShares}) {
-    OwnCommands own(100, 100'000);
-    own.add(open, 0);
-    const std::vector<Command::Body> bodies = sent(own, format);
-    REQUIRE(bodies.size() == 1);
-    const bool shares = format == kFormatOfShares;
-    CHECK(std::get<Open>(bodies[0]).groups.size() == (shares ? 2 : 0));
-    CHECK(std::get<Open>(bodies[0]).program == "prog");
-  }
-}
-
-TEST_CASE("a semaphore is a request that older versions refuse as well") {
-  Acquire acquire = acquire_as(1);
-  acquire.slots = 3;
-  OwnCommands own(100, 100'000);
-  own.add(acquire, 0);
-  const Acquire older = std::get<Acquire>(sent(own, kFormatOfRights).front());
-  CHECK(older.slots == 0);
-  CHECK_FALSE(base::legal_request(older.mode, older.flags));
-  own.send_all_again();
-  CHECK(std::get<Acquire>(sent(own, kFormatOfSlots).front()).slots == 3);
 }
 
 }  // namespace lockd

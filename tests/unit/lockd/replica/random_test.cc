@@ -12,6 +12,14 @@
 namespace lockd::test {
 namespace {
 
+// A founding needs all nodes, so random rings would spend most of a history without a cluster.
+class FoundedHistory : public History {
+ public:
+  FoundedHistory(std::uint64_t seed, Tally& tally) : History(seed, tally, 3, kNewestFormat) {
+    if (random_.chance(7, 8)) world_.found();
+  }
+};
+
 TEST_CASE("random histories keep locks exclusive, tokens growing and tables equal, and end well") {
   // REPLICA_SEEDS=A-B runs others than the default ones.
   std::uint64_t first = 1;
@@ -24,7 +32,7 @@ TEST_CASE("random histories keep locks exclusive, tokens growing and tables equa
   Tally tally;
   for (std::uint64_t seed = first; seed <= last; ++seed) {
     CAPTURE(seed);
-    History history(seed, tally);
+    FoundedHistory history(seed, tally);
     history.run(1000);
     REQUIRE_FALSE(history.failed());
   }
@@ -118,6 +126,12 @@ class CutHistory {
       present.push_back(node);
     }
     world_.install(present);
+    go_on(20ms);
+    if (world_.replica(present.back()).status(world_.now(world_[present.back()])).not_founded) {
+      REQUIRE_FALSE(holder_.has_value());  // The founding needs all nodes again [safety rule 28].
+      present = {1, 2, 3};
+      world_.start_all();
+    }
     const std::uint32_t at = present.back();
     while (!active(at) && world_.true_time() < kPatience) go_on(20ms);
     REQUIRE(active(at));

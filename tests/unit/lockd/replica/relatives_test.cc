@@ -10,15 +10,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-void use_newest_format(ReplicaConfig& config) {
-  config.reads = kNewestFormat;
-}
-
 TEST_CASE("survivors found no cluster while they hear the old majority [safety rule 82]") {
-  World old(5, use_newest_format);
+  World old(5);
   old.start_all();
   old.run(100ms);
-  World survivors(2, use_newest_format);
+  World survivors(2);
   survivors[2].config.inherited = old.replica(2).member_set();
   survivors[2].config.inherited_drift_ppm = 5000;
   survivors.start(2);
@@ -37,7 +33,7 @@ TEST_CASE("survivors found no cluster while they hear the old majority [safety r
 
 TEST_CASE("a second recovery inherits nothing from before the first [safety rule 73]") {
   const auto recovered = [](const MemberSet& first, const MemberSet& second) {
-    World survivors(2, use_newest_format);
+    World survivors(2);
     survivors[1].config.inherited = std::make_shared<const MemberSet>(first);
     survivors[2].config.inherited = std::make_shared<const MemberSet>(second);
     survivors.start_all();
@@ -45,7 +41,7 @@ TEST_CASE("a second recovery inherits nothing from before the first [safety rule
     REQUIRE(phase(survivors, 1) == ReplicaPhase::active);
     return *survivors.replica(1).member_set();
   };
-  World lost(5, use_newest_format);
+  World lost(5);
   lost.start_all();
   lost.run(100ms);
   MemberSet old = *lost.replica(1).member_set();

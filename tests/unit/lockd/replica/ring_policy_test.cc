@@ -6,13 +6,13 @@
 
 namespace lockd {
 
-TEST_CASE("acknowledgements are collected only in a format that older nodes cannot be in") {
+TEST_CASE("a node uses heartbeats and collects acknowledgements only once it has a member set") {
   CHECK(ring_policy(nullptr, {}).collect_from_members == 0);
-  for (Format format = 2; format <= 11; ++format) {
-    auto set = std::make_shared<MemberSet>();
-    set->format = format;
-    CHECK(ring_policy(set, {}).collect_from_members == (format == 11 ? 5 : 0));
-  }
+  CHECK_FALSE(ring_policy(nullptr, {}).heartbeats);
+  auto set = std::make_shared<MemberSet>();
+  set->format = kOldestFormat;
+  CHECK(ring_policy(set, {}).collect_from_members == 5);
+  CHECK(ring_policy(set, {}).heartbeats);
 }
 
 }  // namespace lockd

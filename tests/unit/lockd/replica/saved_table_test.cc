@@ -89,12 +89,6 @@ TEST_CASE("a restart of all daemons keeps the table, and its waits begin again [
   }
 }
 
-TEST_CASE("nothing is saved while the cluster has an older format [safety rule 111]") {
-  Restarting world(3, feature::saved_tables.format - 1);
-  world.stop(1);
-  CHECK_FALSE(world[1].saved);
-}
-
 TEST_CASE("a stop applies the commands that others may have reported [safety rule 109]") {
   Restarting world;
   TestSession other = open(world, 3, 2);
@@ -350,7 +344,7 @@ TEST_CASE("a stop without a quorum is recorded in the next epoch [safety rule 11
 }
 
 TEST_CASE("the hold of the format outlasts the node that has set it [safety rule 107]") {
-  Restarting world(3, kNewestFormat - 1);
+  Restarting world(3, kOldestFormat);
   for (const std::uint32_t node : {1U, 2U, 3U}) {
     world.crash(node);
     world[node].config.reads = kNewestFormat;
@@ -362,11 +356,11 @@ TEST_CASE("the hold of the format outlasts the node that has set it [safety rule
   world.replica(1).set_format_hold(false);
   world.carry_changes();
   CHECK(world.replica(2).holds_format());
-  CHECK(world.replica(2).known_format() == kNewestFormat - 1);
+  CHECK(world.replica(2).known_format() == kOldestFormat);
 
   world.replica(3).set_format_hold(true);
   for (const std::uint32_t node : {1U, 2U, 3U}) {
-    CHECK(world.replica(2).known_format() == kNewestFormat - 1);
+    CHECK(world.replica(2).known_format() == kOldestFormat);
     world.replica(node).confirm_update();
     world.carry_changes();
   }

@@ -13,8 +13,7 @@ using namespace std::chrono_literals;
 
 // An active cluster in which a program on node 1 holds a lock.
 struct DiskWorld : World {
-  explicit DiskWorld(std::size_t nodes, Format format = base::kNewestFormat)
-      : World(nodes, [format](ReplicaConfig& config) { config.reads = format; }) {
+  explicit DiskWorld(std::size_t nodes) : World(nodes) {
     start_all();
     run(1s);
     TestSession session = open(*this, 1);
@@ -46,26 +45,23 @@ const std::vector<NodeId> kOnlyNodeTwo{NodeId{2}};
 }  // namespace
 
 TEST_CASE("a stop waits while the other nodes need a slow disk for their majority") {
-  for (const Format format : {kFormatOfLists, base::kNewestFormat}) {
-    CAPTURE(format);
-    DiskWorld world(3, format);
-    world.prepare_stop(3);
-    for (int i = 0; i < 5; ++i) {
-      world.write_after(2, 2s);
-      REQUIRE_FALSE(world.may_stop(3));
-      CHECK(world.has_lease(1));
-      CHECK(world.has_lease(3));
-    }
-    CHECK(world.replica(3).disks_delaying_stop() == kOnlyNodeTwo);
-
-    world[2].disk_stuck = false;
-    world.run(3s);
-    REQUIRE(world.may_stop(3));
-    world.crash(3);
-    world.install({1, 2});
-    world.run(3s);
+  DiskWorld world(3);
+  world.prepare_stop(3);
+  for (int i = 0; i < 5; ++i) {
+    world.write_after(2, 2s);
+    REQUIRE_FALSE(world.may_stop(3));
     CHECK(world.has_lease(1));
+    CHECK(world.has_lease(3));
   }
+  CHECK(world.replica(3).disks_delaying_stop() == kOnlyNodeTwo);
+
+  world[2].disk_stuck = false;
+  world.run(3s);
+  REQUIRE(world.may_stop(3));
+  world.crash(3);
+  world.install({1, 2});
+  world.run(3s);
+  CHECK(world.has_lease(1));
 }
 
 TEST_CASE("a stop does not wait for a disk that is within the limit") {
@@ -169,16 +165,6 @@ TEST_CASE("an epoch does not wait for a slow disk that its majority does not nee
       CHECK_FALSE(world.replica(node).status(world.time_at(node)).observer);
     }
   }
-}
-
-TEST_CASE("in an older format an epoch waits a while for every disk") {
-  DiskWorld world(3, feature::prompt_epochs.format - 1);
-  world[2].disk_stuck = true;
-  world.install({1, 2, 3});
-  world.run(400ms);
-  CHECK(phase(world, 1) == ReplicaPhase::activating);
-  world.run(200ms);
-  CHECK(phase(world, 1) == ReplicaPhase::active);
 }
 
 TEST_CASE("a node is shown without a vote only while its record is overdue") {

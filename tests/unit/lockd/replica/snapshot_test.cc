@@ -24,13 +24,11 @@ struct Loaded : World {
             tweak(config);
           }
         }) {
-    for (const std::uint32_t node : {1u, 2u, 3u}) {
-      // An older version never waits for a newcomer.
-      if (node != 3 && !senders_pause) (*this)[node].config.staging_log_bytes_max = 1U << 30;
-      start(node);
+    for (const std::uint32_t node : {1u, 2u}) {
+      // With a larger limit of their own, the senders can overflow the newcomer's log.
+      if (!senders_pause) (*this)[node].config.staging_log_bytes_max = 1U << 30;
     }
-    install({1, 2});
-    settle();
+    found({3});
     session = open(*this, 1);
     for (int i = 0; i < 20; ++i) {
       acquire(*this, 1, session, "k" + std::to_string(i));
@@ -97,6 +95,7 @@ TEST_CASE("before READY a newcomer is told nothing and renews nothing [safety ru
 TEST_CASE(
     "a half-loaded table is never claimed: the old one keeps its old label [safety rules 53, 16]") {
   World world(3, [](ReplicaConfig& config) {
+    config.table_wait = 0s;
     config.chunk_bytes = 64;
     config.chunks_under_way = config.chunks_under_way_max = 1;
   });
@@ -305,11 +304,7 @@ TEST_CASE("RESUME works before READY: it clears the mark in the order [safety ru
 
 TEST_CASE("several newcomers load from one snapshot") {
   World world(5, [](ReplicaConfig& config) { config.chunk_bytes = 64; });
-  for (const std::uint32_t node : {1u, 2u, 3u, 4u, 5u}) {
-    world.start(node);
-  }
-  world.install({1, 2, 3});
-  world.settle();
+  world.found({4, 5});
   TestSession session = open(world, 1);
   acquire(world, 1, session, "k");
   world.run(40ms);
@@ -572,11 +567,7 @@ TEST_CASE("a SNAPSHOT for somebody else does not disturb a newcomer that has its
     config.chunks_under_way = 1;
     config.replay_step = 1;
   });
-  for (const std::uint32_t node : {1u, 2u, 3u, 4u, 5u}) {
-    world.start(node);
-  }
-  world.install({1, 2, 3});
-  world.settle();
+  world.found({4, 5});
   TestSession session = open(world, 1);
   world.install({1, 2, 3, 4});
   const auto image_is_there = [&] {
