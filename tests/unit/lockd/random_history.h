@@ -268,7 +268,10 @@ class History {
       case 1:
       case 2:
         if (!host.up) {
-          if (random_.chance(1, 20) && amnesiacs_ == 0) {
+          // A founding needs every disk, until the others know that it has ended [safety rule 28].
+          const auto is_founded = [](const auto& one) { return one.second.disk->set != nullptr; };
+          if (random_.chance(1, 20) && amnesiacs_ == 0 &&
+              std::ranges::all_of(world_.hosts(), is_founded)) {
             ++amnesiacs_;
             host.disk.reset();
           }
