@@ -2,7 +2,7 @@
 // worst_shapes.cc. Times are processor time of the thread. Each step counts with its shortest time
 // of several runs, which are identical, so that a busy machine does not add to it.
 //
-//   longest_step [SHAPE [LOCKS [RUNS [FORMAT]]]]   all, 1000 and 1000000, 3, the newest
+//   longest_step [SHAPE [LOCKS [RUNS]]]   all, 1000 and 1000000, 3
 #include <algorithm>
 #include <cstdint>
 #include <cstdio>
@@ -12,7 +12,6 @@
 #include <string>
 #include <vector>
 
-#include "base/features.h"
 #include "tests/bench/worst_shapes.h"
 
 namespace {
@@ -29,7 +28,7 @@ double thread_milliseconds() {
   return static_cast<double>(now.tv_sec) * 1e3 + static_cast<double>(now.tv_nsec) / 1e6;
 }
 
-void measure(const bench::Shape& shape, std::size_t size, std::size_t runs, base::Format format) {
+void measure(const bench::Shape& shape, std::size_t size, std::size_t runs) {
   std::map<std::string, Operation> operations;
   const auto observe = [&](std::string_view name, const std::function<bench::StepWork()>& step) {
     const double begin = thread_milliseconds();
@@ -43,7 +42,7 @@ void measure(const bench::Shape& shape, std::size_t size, std::size_t runs, base
   };
   for (std::size_t run = 0; run < runs; ++run) {
     for (auto& [name, operation] : operations) operation.steps = 0;
-    bench::ShapedState state(format, observe);
+    bench::ShapedState state(observe);
     shape.run(state, size);
   }
   for (const auto& [name, operation] : operations) {
@@ -64,15 +63,14 @@ int main(int argc, char** argv) {
   std::vector<std::size_t> sizes = {1000, 1'000'000};
   if (argc > 2) sizes = {number(2, 0)};
   const std::size_t runs = number(3, 3);
-  const std::size_t format = number(4, base::kNewestFormat);
   const auto is_wanted = [&](const bench::Shape& shape) {
     return wanted == "all" || wanted == shape.name;
   };
   if (std::ranges::none_of(bench::worst_shapes(), is_wanted) || sizes[0] < 100 ||
-      sizes[0] > 1'000'000 || runs == 0 || format < 5 || format > base::kNewestFormat) {
+      sizes[0] > 1'000'000 || runs == 0 || argc > 4) {
     std::fprintf(stderr,
-                 "Usage: longest_step [SHAPE [LOCKS [RUNS [FORMAT]]]]\n"
-                 "LOCKS is 100 to 1000000, FORMAT is at least 5, and SHAPE is one of: all");
+                 "Usage: longest_step [SHAPE [LOCKS [RUNS]]]\n"
+                 "LOCKS is 100 to 1000000, and SHAPE is one of: all");
     for (const bench::Shape& shape : bench::worst_shapes()) {
       std::fprintf(stderr, " %s", std::string(shape.name).c_str());
     }
@@ -82,7 +80,6 @@ int main(int argc, char** argv) {
   std::printf("shape               size  operation      steps        ms     work\n");
   for (const bench::Shape& shape : bench::worst_shapes()) {
     if (!is_wanted(shape)) continue;
-    for (const std::size_t size : sizes)
-      measure(shape, size, runs, static_cast<base::Format>(format));
+    for (const std::size_t size : sizes) measure(shape, size, runs);
   }
 }

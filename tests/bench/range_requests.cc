@@ -46,7 +46,7 @@ class Commands {
   }
 
  private:
-  bench::ShapedState state_{base::kNewestFormat, {}};
+  bench::ShapedState state_{bench::Observer()};
   bench::ShapedState::Client client_ = state_.open(1);
 };
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -46,27 +47,21 @@ class ShapedState {
     return {base::NodeId{node}, base::Incarnation{1}};
   }
 
-  ShapedState(base::Format format, Observer observer, const lockd::StateLimits& limits = {})
-      : format_(format), observer_(std::move(observer)), state_(limits) {
-    begin_membership();
+  explicit ShapedState(Observer observer, const lockd::StateLimits& limits = {})
+      : observer_(std::move(observer)), state_(limits) {
+    begin_epoch();
   }
 
   lockd::State& state() { return state_; }
 
   void start_cold() {
     state_.start_cold(kRing, 1, {});
-    begin_membership();
-  }
-
-  // Raises the format, if necessary, for a shape that does not exist without this feature.
-  void require(const base::Feature& feature) {
-    format_ = std::max(format_, feature.format);
-    begin_membership();
+    begin_epoch();
   }
 
   void retain_until_repair() {
     retaining_ = {{.name = "default", .repair = true}};
-    require(base::feature::retention);
+    begin_epoch();
   }
 
   // Applies a command. It is observed unless `operation` is empty.
@@ -144,12 +139,13 @@ class ShapedState {
   }
 
  private:
-  void begin_membership() {
+  void begin_epoch() {
     lockd::MemberSet set;
-    set.format = format_;
+    set.format = base::kNewestFormat;
     set.settings.retaining = retaining_;
     set.members.push_back({.id = base::NodeId{1}, .name = "", .addresses = {}, .more = {}});
     state_.begin_membership(set, {});
+    state_.set_lease_terms({std::chrono::seconds(15), {}});
   }
 
   template <typename Step>
@@ -162,7 +158,6 @@ class ShapedState {
     });
   }
 
-  base::Format format_;
   std::vector<base::RetainingLockspace> retaining_;
   Observer observer_;
   lockd::State state_;

@@ -297,7 +297,6 @@ std::vector<Client> fill_ranges(ShapedState& s, std::size_t size, dlm::LockFlags
 
 // Each range has a holder that is notified, and a waiter that takes it over.
 void held_ranges(ShapedState& s, std::size_t size) {
-  s.require(base::feature::ranges);
   const std::vector<Client> holders = fill_ranges(s, size / 2, flag::notify);
   Client other = s.open(1);
   const Reply whole = s.acquire("acquire", other, "x", Mode::ex);
@@ -311,7 +310,6 @@ void held_ranges(ShapedState& s, std::size_t size) {
 
 // One release makes all ranges grantable.
 void range_queue(ShapedState& s, std::size_t size) {
-  s.require(base::feature::ranges);
   Client other = s.open(1);
   const Reply writer = s.acquire({}, other, "x", Mode::ex);
   const std::vector<Client> clients = fill_ranges(s, size, flag::no_order | flag::notify);
@@ -323,7 +321,6 @@ void range_queue(ShapedState& s, std::size_t size) {
 
 // Ranges of all lengths and modes overlap, and the short ones have waited longest.
 void mixed_ranges(ShapedState& s, std::size_t size) {
-  s.require(base::feature::ranges);
   base::Random random(1);
   Client other = s.open(1);
   const Reply writer = s.acquire({}, other, "x", Mode::ex);
@@ -340,7 +337,6 @@ void mixed_ranges(ShapedState& s, std::size_t size) {
 
 // A name with many holders and waiters gets its first range, and loses it again.
 void first_range(ShapedState& s, std::size_t size) {
-  s.require(base::feature::ranges);
   fill_name(s, size / 2, Mode::pr, 0);
   fill_name(s, size / 2, Mode::ex, 0);
   Client other = s.open(1);

@@ -13,8 +13,7 @@ using dlm::Mode;
 
 // A writer holds the lock, and a client of node 2 is the first to wait for it.
 struct Queue : Bench {
-  explicit Queue(Mode first = Mode::ex, Format format = kNewestFormat) {
-    use(format);
+  explicit Queue(Mode first = Mode::ex) {
     holder = client(kOne, 1);
     living = client(kOne, 2);
     absent = client(kTwo, 1);
@@ -99,17 +98,17 @@ TEST_CASE("a request that was passed gets its turn when the resource gets a rang
   CHECK(queue.holds(queue.absent));
 }
 
-TEST_CASE("a waiter keeps its turn unless its node has left a running cluster of format 13") {
-  const auto first_is_granted = [](Format format, bool is_restart, bool is_back) {
-    Queue queue(Mode::ex, format);
+TEST_CASE("a waiter keeps its turn unless its node has left a running cluster") {
+  const auto first_is_granted = [](bool is_restart, bool is_back) {
+    Queue queue;
     queue.acquire(queue.living, "a");
     queue.leave(is_restart, is_back);
     queue.release(queue.holder, queue.held);
     return queue.holds(queue.absent);
   };
-  CHECK(first_is_granted(kNewestFormat, true, false));
-  CHECK(first_is_granted(kNewestFormat, false, true));
-  CHECK(first_is_granted(12, false, false));
+  CHECK(first_is_granted(true, false));
+  CHECK(first_is_granted(false, true));
+  CHECK_FALSE(first_is_granted(false, false));
 }
 
 }  // namespace

@@ -243,6 +243,7 @@ TEST_CASE("a lockspace that goes with its last member has nobody who could be wa
   join_space(bench, b);
   const OutcomeKey key = only<BarrierOpened>(arrive(bench, a, of_count(0))).at(0).key;
   bench.depart({{kOne, ring(1)}});
+  bench.expire_daemons();
   CHECK(bench.resume(kTwo, a, 2) == Resumed::Outcome::resumed);
   CHECK(bench.state.lockspaces().find(kName.lockspace) != nullptr);
   CHECK_FALSE(bench.state.barriers().is_owed(a.session, key));
@@ -273,7 +274,7 @@ TEST_CASE("generations are drawn from the counter of tokens, also after a cold s
   CHECK(base::value(key.generation) > base::value(before));
   CHECK(base::value(bench.acquire(a, "y").token) > base::value(key.generation));
   REQUIRE(bench.reload());
-  bench.state.start_cold(ring(2), 1000, base::Duration{0});
+  bench.start_cold(ring(2), 1000);
   Client b = bench.client(kOne, 2);
   CHECK(base::value(only<BarrierOpened>(arrive(bench, b, of_count(2))).at(0).key.generation) >
         1000);
@@ -328,7 +329,6 @@ namespace {
 StateLimits few() {
   StateLimits limits;
   limits.barriers.barriers = 64;
-  limits.barriers.barriers_per_lockspace = 8;
   limits.barriers.places = 64;
   return limits;
 }
@@ -352,7 +352,6 @@ std::size_t keep_all(Bench& bench, Client& c, const std::string& prefix) {
 
 TEST_CASE("who keeps all barriers that he can leaves some to others, in every lockspace") {
   Bench bench(few());
-  bench.use(kFormatOfShares);
   Client greedy = bench.client(kOne, 1, 1000);
   Client again = bench.client(kOne, 2, 1000);
   Client modest = bench.client(kOne, 3, 1001);
@@ -368,22 +367,8 @@ TEST_CASE("who keeps all barriers that he can leaves some to others, in every lo
   CHECK(bench.reload(few()));
 }
 
-TEST_CASE("below the format of shares a lockspace has so many barriers, and nobody owns them") {
-  Bench bench(few());
-  bench.use(kFormatOfSets);
-  Client greedy = bench.client(kOne, 1, 1000);
-  CHECK(keep_all(bench, greedy, "a") == 8);
-  CHECK_FALSE(bench.state.barriers().find({"default", "a0"})->owner);
-  bench.use(kFormatOfShares);
-  CHECK(bench.reload(few()));
-  Client modest = bench.client(kOne, 2, 1001);
-  CHECK(keep_all(bench, modest, "b") > 8);
-  CHECK(bench.reload(few()));
-}
-
 TEST_CASE("who waits everywhere leaves places to others") {
   Bench bench(few());
-  bench.use(kFormatOfShares);
   const auto wait_all = [&](Client& c, const std::string& prefix) {
     for (std::size_t i = 0;; ++i) {
       const barrier::Name name{"default", prefix + std::to_string(i)};
@@ -416,37 +401,29 @@ TEST_CASE("who waits everywhere leaves places to others") {
   CHECK(wait_all(modest, "m") >= 5);
 }
 
-TEST_CASE("who comes late to a barrier that a death broke is told, from the format of shares on") {
-  for (const Format format : {kFormatOfSets, kFormatOfShares}) {
-    Bench bench;
-    bench.use(format);
-    Client a = bench.client(kOne, 1);
-    Client b = bench.client(kTwo, 1);
-    Client c = bench.client(kTwo, 2);
-    arrive(bench, a, of_count(3));
-    arrive(bench, b, of_count(3));
-    const auto broken = only<BarrierEnded>(bench.apply(kTwo, Close{b.session, b.generation}));
-    REQUIRE(broken.size() == 1);
-    REQUIRE(bench.reload());
-    const Effects late = arrive(bench, c, of_count(3), "late");
-    CHECK(status(late) == Status::arrived);
-    if (format == kFormatOfSets) {
-      CHECK(only<BarrierEnded>(late).empty());
-      continue;
-    }
-    const barrier::Outcome& told = outcome(bench, late);
-    CHECK(told.ending == Ending::participant_died);
-    CHECK(told.lost.at(0).session == b.session);
-    CHECK(told.members.at(0).session == c.session);
-    CHECK(base::value(bench.acquire(a, "x").token) > base::value(told.key.generation));
-    REQUIRE(bench.reload());
-  }
+TEST_CASE("who comes late to a barrier that a death broke is told") {
+  Bench bench;
+  Client a = bench.client(kOne, 1);
+  Client b = bench.client(kTwo, 1);
+  Client c = bench.client(kTwo, 2);
+  arrive(bench, a, of_count(3));
+  arrive(bench, b, of_count(3));
+  const auto broken = only<BarrierEnded>(bench.apply(kTwo, Close{b.session, b.generation}));
+  REQUIRE(broken.size() == 1);
+  REQUIRE(bench.reload());
+  const Effects late = arrive(bench, c, of_count(3), "late");
+  CHECK(status(late) == Status::arrived);
+  const barrier::Outcome& told = outcome(bench, late);
+  CHECK(told.ending == Ending::participant_died);
+  CHECK(told.lost.at(0).session == b.session);
+  CHECK(told.members.at(0).session == c.session);
+  CHECK(base::value(bench.acquire(a, "x").token) > base::value(told.key.generation));
+  REQUIRE(bench.reload());
 }
 
 // A session has arrived at a barrier of nodes, and goes on in the next life of its node.
 struct ReturnedNode : Bench {
-  explicit ReturnedNode(Format format) {
-    use(format);
+  ReturnedNode() {
     a = client(kOne, 1);
     Client b = client(kTwo, 1);
     join_space(*this, a);
@@ -464,25 +441,13 @@ struct ReturnedNode : Bench {
 };
 
 TEST_CASE("a node that is a member again is where its sessions have arrived before") {
-  for (const Format format : {kFormatOfSets, kFormatOfShares}) {
-    ReturnedNode bench(format);
-    // Below the format of shares the resumed session does not make it a member again.
-    CHECK(only<BarrierEnded>(arrive(bench, bench.a, bench.nodes)).size() == 2);
-  }
-}
-
-TEST_CASE("a table loads in which a round stood open when the format rose") {
-  ReturnedNode bench(kFormatOfSets);
-  Client c = bench.client(bench.again, 1);
-  join_space(bench, c);
-  REQUIRE(only<BarrierEnded>(arrive(bench, bench.a, bench.nodes)).empty());
-  bench.use(kFormatOfShares);
-  CHECK(bench.reload());
+  ReturnedNode bench;
+  CHECK(only<BarrierEnded>(arrive(bench, bench.a, bench.nodes)).size() == 2);
 }
 
 TEST_CASE("a snapshot in which a session that is not known takes part is refused") {
   Bench bench;
-  bench.state.start_cold(ring(1), 0x1122334455667788, base::Duration{0});
+  bench.start_cold(ring(1), 0x1122334455667788);
   Client a = bench.client(kOne, 1);
   arrive(bench, a, of_count(2));
   base::Buffer image;

@@ -11,8 +11,6 @@
 namespace lockd {
 namespace {
 
-constexpr Format kBounded = feature::bounded_steps.format;
-
 StateLimits steps_of(std::size_t changes) {
   StateLimits limits;
   limits.purge_step = changes;
@@ -22,8 +20,7 @@ StateLimits steps_of(std::size_t changes) {
 
 // A writer holds "x" and "y", and five readers wait for each.
 struct TwoQueues : Bench {
-  explicit TwoQueues(Format format) : Bench(steps_of(2)) {
-    use(format);
+  TwoQueues() : Bench(steps_of(2)) {
     writer = client(kOne, 1);
     reader = client(kTwo, 1);
     x = acquire(writer, "x");
@@ -62,27 +59,24 @@ TEST_CASE("in the worst shapes each command stays within the bound on work") {
         REQUIRE(done.work <= 50);
       }
     };
-    bench::ShapedState state(kBounded, observe, steps_of(8));
+    bench::ShapedState state(observe, steps_of(8));
     shape.run(state, 2000);
   }
 }
 
-TEST_CASE("freeing readers does not visit the other readers, in any format") {
-  for (const Format format : {Format{1}, Format{5}, kBounded}) {
-    Bench bench(steps_of(10));
-    if (format > 1) bench.use(format);
-    Client readers = bench.client(kOne, 1);
-    Client writer = bench.client(kOne, 2);
-    for (int i = 0; i < 100; ++i) bench.acquire(readers, "x", dlm::Mode::pr);
-    bench.acquire(writer, "x");
-    bench.apply(kOne, Close{readers.session, readers.generation});
-    CHECK(bench.state.work() == 10);
-    CHECK(bench.state.work() <= bench.state.work_bound());
-  }
+TEST_CASE("freeing readers does not visit the other readers") {
+  Bench bench(steps_of(10));
+  Client readers = bench.client(kOne, 1);
+  Client writer = bench.client(kOne, 2);
+  for (int i = 0; i < 100; ++i) bench.acquire(readers, "x", dlm::Mode::pr);
+  bench.acquire(writer, "x");
+  bench.apply(kOne, Close{readers.session, readers.generation});
+  CHECK(bench.state.work() == 10);
+  CHECK(bench.state.work() <= bench.state.work_bound());
 }
 
 TEST_CASE("long queues are granted in order and take turns, also after a snapshot") {
-  TwoQueues bench(kBounded);
+  TwoQueues bench;
   CHECK(granted_by(bench.release_effects(bench.writer, bench.x)) == Requests{1, 2});
   CHECK(granted_by(bench.release_effects(bench.writer, bench.y)) == Requests{6, 7});
   for (const Requests& next : {Requests{3, 4}, Requests{8, 9}, Requests{5, 10}}) {
@@ -93,14 +87,8 @@ TEST_CASE("long queues are granted in order and take turns, also after a snapsho
   CHECK_FALSE(bench.state.purge_pending());
 }
 
-TEST_CASE("older formats grant a whole queue in one command") {
-  TwoQueues bench(5);
-  CHECK(granted_by(bench.release_effects(bench.writer, bench.x)) == Requests{1, 2, 3, 4, 5});
-  CHECK_FALSE(bench.state.purge_pending());
-}
-
 TEST_CASE("a new request does not overtake a queue whose grants are postponed") {
-  TwoQueues bench(kBounded);
+  TwoQueues bench;
   bench.release(bench.writer, bench.x);
   CHECK(bench.acquire(bench.writer, "x", dlm::Mode::pr, true).status == Status::busy);
   CHECK(bench.acquire(bench.writer, "x", dlm::Mode::pr).status == Status::queued);
@@ -109,7 +97,6 @@ TEST_CASE("a new request does not overtake a queue whose grants are postponed") 
 TEST_CASE("each of many holders is notified once, in steps") {
   for (const dlm::Mode wanted : {dlm::Mode::ex, dlm::Mode::cw}) {
     Bench bench(steps_of(2));
-    bench.use(kBounded);
     Client holder = bench.client(kOne, 1);
     for (int i = 0; i < 5; ++i) {
       bench.apply(kOne, Acquire{holder.request(holder.next++),
@@ -134,7 +121,6 @@ TEST_CASE("each of many holders is notified once, in steps") {
 
 TEST_CASE("locks that become orphans count towards the step of a purge") {
   Bench bench(steps_of(4));
-  bench.use(kBounded);
   std::vector<Client> clients;
   for (std::uint64_t number = 1; number <= 4; ++number) {
     Client& client = clients.emplace_back(bench.client(kOne, number));
@@ -155,7 +141,6 @@ TEST_CASE("locks that become orphans count towards the step of a purge") {
 
 TEST_CASE("a session joins and leaves a lockspace without a visit to its other users") {
   Bench bench;
-  bench.use(kBounded);
   Client last;
   for (std::uint64_t number = 1; number <= 100; ++number) {
     last = bench.client(kOne, number);

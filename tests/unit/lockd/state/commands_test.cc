@@ -344,7 +344,7 @@ TEST_CASE_TEMPLATE("a request is the same to the daemon and in the order", What,
   for (std::uint64_t seed = 0; seed < 100; ++seed) check_both_ways<What>(seed);
 }
 
-TEST_CASE("older nodes get a command that they can read in place of a range or a recovery") {
+TEST_CASE("the commands for ranges and for recovery survive the wire") {
   const base::Range range{3, 9};
   const std::vector<Command::Body> bodies{
       Acquire{request(6), "l", "r", dlm::Mode::ex, 0, {}, 0, 0, range},
@@ -358,10 +358,6 @@ TEST_CASE("older nodes get a command that they can read in place of a range or a
   for (const Command::Body& body : bodies) {
     CAPTURE(body.index());
     CHECK(decode_command(kRing, encoded({kRing, body})) == Command{kRing, body});
-    const OlderForm form = older_form(body).value();
-    CHECK(form.below == 12);
-    CHECK(!older_form(form.body));
-    CHECK(encoded({kRing, form.body}).at(4) <= std::byte{25});  // Format 1 has these kinds.
   }
 }
 

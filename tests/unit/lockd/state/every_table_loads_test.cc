@@ -2,8 +2,13 @@
 // lie, and each command in them is followed by a snapshot.
 #include <doctest/doctest.h>
 
+#include <chrono>
 #include <cstdint>
 #include <cstdlib>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "tests/unit/lockd/state/random_commands.h"
@@ -27,28 +32,19 @@ void check_nothing_is_forgotten(const State& state) {
   });
 }
 
-void run_until_reloaded_each_time(
-    std::uint64_t seed, Format first, Format last,
-    void (*check_when_idle)(const State&) = check_nothing_is_forgotten, bool with_http = false) {
+void run_until_reloaded_each_time(std::uint64_t seed, bool with_http) {
   CAPTURE(seed);
-  CAPTURE(first);
-  CAPTURE(last);
   base::Random random(seed);
   const StateLimits limits = tiny_limits(random);
   RandomCommands commands(random.fork());
   Bench steady(limits);
   Bench reloaded(limits);
-  const bool cold = random.chance(1, 8);
+  if (random.chance(1, 8)) {
+    for (Bench* bench : {&steady, &reloaded}) bench->start_cold(ring(1), 1);
+  }
   constexpr int kCommands = 400;
   for (int i = 0; i < kCommands; ++i) {
     CAPTURE(i);
-    for (Bench* bench : {&steady, &reloaded}) {
-      if (i == 0 && cold) bench->state.start_cold(ring(1), 1, {});
-      if (i == 0 || i == kCommands / 2) bench->use(i == 0 ? first : last);
-      if (bench->state.has(feature::session_leases))
-        bench->state.set_lease_terms(
-            {std::chrono::seconds(15), {{kOne.node, std::chrono::seconds(2)}}});
-    }
     if (random.chance(1, 80)) {
       const Departure departure = commands.departure();
       steady.depart({departure});
@@ -64,54 +60,107 @@ void run_until_reloaded_each_time(
     REQUIRE(steady.state.changes() == reloaded.state.changes());
     REQUIRE(reloaded.reload(limits));
     REQUIRE(steady.state.digest() == reloaded.state.digest());
-    if (!steady.state.purge_pending()) check_when_idle(steady.state);
+    if (!steady.state.purge_pending()) check_nothing_is_forgotten(steady.state);
   }
 }
 
 TEST_CASE("every table that commands can build loads, and goes on like its original") {
   const char* wanted = std::getenv("RINGLOCK_SEEDS");
-  const std::uint64_t seeds = wanted != nullptr ? std::strtoull(wanted, nullptr, 10) : 60;
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
-    run_until_reloaded_each_time(seed, 5, 5);
-    run_until_reloaded_each_time(seed, 5, 6);
-    run_until_reloaded_each_time(seed, 6, 6);
-  }
-}
-
-TEST_CASE("every table with leases, revocations and minimum holds loads too") {
-  for (std::uint64_t seed = 1; seed <= 100; ++seed)
-    run_until_reloaded_each_time(seed, seed % 2 == 0 ? 11 : 12, 12, [](const State&) {});
-}
-
-TEST_CASE("a table that a PUBLISH of format 5 has taken beyond its limits loads") {
-  StateLimits limits;
-  limits.locks.locks = 3;
-  limits.locks.locks_per_session = 2;
-  Bench bench(limits);
-  bench.use(5);
-  Client client = bench.client(kOne, 1, 0);
-  const Reply first = bench.acquire(client, "cached", dlm::Mode::pr);
-  bench.apply(kOne, Release{client.request(client.next++), first.request, first.token,
-                            base::lock_flag::keep, std::nullopt});
-  bench.acquire(client, "a");
-  bench.acquire(client, "b");
-  const SessionId house = *bench.state.houses().begin();
-  const dlm::LockView right = bench.state.locks_of(house, 1).at(0);
-  const Token twice{base::value(right.token) + 1};
-  const auto hold = [&](std::uint64_t id) {
-    return Publish::Hold{client.session, client.generation, RequestId{id},
-                         twice,          dlm::Mode::pr,     {}};
-  };
-  bench.apply(kOne, Publish{house, {{right.lock.acquired_by, {hold(100), hold(101)}}}});
-  REQUIRE(bench.state.locks().count_of(client.session) == 4);
-  CHECK(bench.reload(limits));
-  CHECK(bench.acquire(client, "c").status == Status::too_many_locks);
+  const std::uint64_t seeds = wanted != nullptr ? std::strtoull(wanted, nullptr, 10) : 280;
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) run_until_reloaded_each_time(seed, false);
 }
 
 TEST_CASE("every table with HTTP sessions loads") {
-  for (std::uint64_t seed = 1; seed <= 200; ++seed)
-    run_until_reloaded_each_time(seed, kNewestFormat, kNewestFormat, check_nothing_is_forgotten,
-                                 true);
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) run_until_reloaded_each_time(seed, true);
+}
+
+// 0.11.0 wrote this image of a table that had risen to format 13 while it was in use. Its contents
+// cannot arise in format 13, but stay until the programs concerned have gone.
+constexpr std::string_view kRisenImage =
+    "06e804000000000000000000000003000000010000006500000000000000010000000000000002000000ca000000"
+    "000000000100000000000000030000002d0100000000000001000000000000000400000001000000000000000101"
+    "01010101010101010101010101010101010101010101010101010101010101000000650000000000000001000000"
+    "00000000000100000065000000000000000100000000000000e8030000e803000007000000040070726f67000000"
+    "00000000000000030001000000000000001300000000000000000000000200000000000000170000000000000000"
+    "00000003000000000000000005070000000000000000000200000000000000010101010101010101010101010101"
+    "010101010101010101010101010101010102000000ca0000000000000002000000000000000002000000c9000000"
+    "000000000100000000000000e8030000e803000007000000040070726f6700000000000000000000020001000000"
+    "00000000130000000000000000000000020000000000000017000000000000000000000004000000000000000101"
+    "01010101010101010101010101010101010101010101010101010101010102000000ca0000000000000001000000"
+    "000000000002000000ca000000000000000100000000000000e8030000e803000007000000040070726f67000000"
+    "00000000000000010001000000000000001300000000000000000000000500000000000000010101010101010101"
+    "0101010101010101010101010101010101010101010101030000002d010000000000000100000000000000010200"
+    "000000000000010000001100000000000000030000002d010000000000000100000000000000e8030000e8030000"
+    "07000000040070726f67000000000000000000000100010000000000000000050600000000000000000001000000"
+    "05007370616365e8030000e8030000b6010400000000000000020001000000650000000000000001000000010000"
+    "0002000000ca00000000000000020000000100000000000300000001000000000000000200000000000000040000"
+    "000000000000000000de000000020500000000000000010000000100000000000000050073706163650400000000"
+    "0000000200000001000000650000000000000002000000ca00000000000000030000000100000000000000020000"
+    "00000000000400000000000000050073706163650100620000000001010000000006030000000000000000000000"
+    "0000000001000000000000000002000000c900000000000000010000000000000002000000010000000000000001"
+    "000000650000000000000002000000000000000000020000000000000002000000c9000000000000000200000000"
+    "0000000000010000000d000000000000000000000000000000000000000000000000000000000000000000000000"
+    "00000001190001000000000000000000000000000000000000000100000000040000000000000000000000000000"
+    "0000000000000000000100d6117e030000000101000000009435770000000000ac23fc06000000000000ac23fc06"
+    "000000000000ac23fc06000000000000ac23fc060000000000000000000000000000000000000000000000000000"
+    "00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000"
+    "00000000000000000000000000000000000000030800000000000000010000000200000002000000076465666175"
+    "6c7400000000056f7468657200010000000000000000000000010000000000000003000000000000000700000000"
+    "00000005000000000000000000000000000000000000000000000468656c64000100000000000000000000000500"
+    "000000000000010000000000000006000000000000000500000000000000000000000000000000000000000000ff"
+    "ffffffffffffff01000000ffffffffffffffff";
+constexpr std::uint64_t kRisenDigest = 0xceaae338ddd81bcb;
+
+base::Buffer risen_image() {
+  base::Buffer image;
+  for (std::size_t at = 0; at < kRisenImage.size(); at += 2)
+    image.push_back(std::byte(std::stoi(std::string(kRisenImage.substr(at, 2)), nullptr, 16)));
+  return image;
+}
+
+struct RisenTable : Bench {
+  explicit RisenTable(const StateLimits& limits = {}) {
+    std::optional<State> loaded = State::deserialize(risen_image(), limits);
+    REQUIRE(loaded);
+    state = std::move(*loaded);
+  }
+};
+
+TEST_CASE_FIXTURE(RisenTable, "a table that rose to format 13 keeps its digest and its bytes") {
+  CHECK(state.digest() == kRisenDigest);
+  base::Buffer again;
+  state.serialize(again);
+  CHECK(again == risen_image());
+  for (const auto& [id, session] : state.sessions()) {
+    CHECK(session.host == Host{});
+    CHECK(state.lease_of(session) == std::chrono::seconds(30));
+  }
+}
+
+TEST_CASE_FIXTURE(RisenTable, "a table loads in which a round stood open when the format rose") {
+  const barrier::Name name{"space", "b"};
+  CHECK(state.barriers().find(name).value().entering);
+  CHECK(state.barriers().awaited(name).nodes.empty());
+  CHECK_FALSE(state.barriers().find(name).value().owner);
+}
+
+TEST_CASE("a table that rose to format 13 with more locks than its limit loads") {
+  StateLimits limits;
+  limits.locks.locks = 1;
+  RisenTable table(limits);
+  REQUIRE(table.state.counts().locks == 2);
+  Client root = table.client(kOne, 9, 0);
+  CHECK(table.acquire(root, "more").status == Status::too_many_locks);
+}
+
+TEST_CASE_FIXTURE(RisenTable,
+                  "a revocation marks the later grants of an orphan from before the rise") {
+  const SessionId orphan = state.orphans().at(0).session;
+  REQUIRE_FALSE(state.failures().suspect(orphan).unreported_from);
+  const dlm::LockView lock = state.locks_of(orphan, 1).at(0);
+  Client root = client(kOne, 9, 0);
+  apply(kOne, Revoke{root.request(1), orphan, lock.lock.acquired_by, lock.token, true});
+  CHECK(state.failures().suspect(orphan).unreported_from);
 }
 
 }  // namespace

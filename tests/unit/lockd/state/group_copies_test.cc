@@ -40,10 +40,7 @@ StatePosition whole(std::uint64_t generation) {
 struct Table : Bench {
   std::uint64_t views = 0;
 
-  Table() {
-    state.raise_token_base(100);
-    use(feature::group_grants.format);
-  }
+  Table() { state.raise_token_base(100); }
 
   // The first copy claims in a new view, and has seen every grant.
   ClaimGroup claim(const StatePosition& position, const std::vector<Copy>& copies) {
@@ -224,11 +221,6 @@ TEST_CASE_FIXTURE(Granted, "a record ends without a trace") {
   SUBCASE("with an old library") {
     end(0, newest, Cause::old_library);
   }
-  SUBCASE("when the format falls") {
-    use(feature::group_grants.format - 1);
-    apply(kOne, claim({}, {heard(1)}));
-    CHECK(reload());
-  }
   CHECK(state.group_copies().all().empty());
   CHECK(state.group_copies().entries() == 0);
   CHECK(state.group_copies().digest() == 0);
@@ -271,7 +263,7 @@ TEST_CASE_FIXTURE(Granted, "a damaged image of the records is refused or has ano
   }
 }
 
-TEST_CASE_FIXTURE(Table, "both commands survive the wire, and do nothing in older formats") {
+TEST_CASE_FIXTURE(Table, "both commands survive the wire") {
   const Copy copy = heard(1);
   for (const Command::Body& body : std::vector<Command::Body>{
            claim({3, 4}, many(1, ClaimGroup::kCopiesMax)),
@@ -281,7 +273,6 @@ TEST_CASE_FIXTURE(Table, "both commands survive the wire, and do nothing in olde
     encode(body, 0, bytes);
     CHECK(decode_command(now_ring, bytes).value().body == body);
     CHECK_FALSE(decode_command(now_ring, base::Bytes(bytes).first(bytes.size() - 1)));
-    CHECK(older_form(body).value().body == Command::Body(Purge{}));
   }
 }
 

@@ -16,11 +16,11 @@ constexpr std::uint32_t kNodes = 3;
 
 StateLimits small_limits() {
   StateLimits limits;
-  limits.sessions.sessions_max = 12;
+  limits.sessions.sessions_max_with_slots = 12;
   limits.sessions.sessions_per_user_max = 5;
   limits.sessions.unacknowledged_max = 6;
-  limits.locks.locks_per_session = 6;
-  limits.locks.lockspaces = 2;
+  limits.locks.locks = 24;
+  limits.locks.resources = 6;
   limits.barriers.barriers = 4;
   limits.barriers.participants = 4;
   limits.barriers.outcomes_per_session = 3;
@@ -293,20 +293,13 @@ class Judge {
   std::map<std::tuple<Processor, OpenNumber>, SessionId> opened_;
 };
 
-void run_history(std::uint64_t seed, bool barriers, Format format) {
+void run_history(std::uint64_t seed, bool barriers) {
   CAPTURE(seed);
-  CAPTURE(format);
   CAPTURE(barriers);
   base::Random random(seed);
   const StateLimits limits = small_limits();
   Bench steady(limits);
   Bench reloaded(limits);
-  const auto use_format = [&] {
-    if (format == kFormatOfLists) return;
-    steady.use(format);
-    reloaded.use(format);
-  };
-  use_format();
   Chatter chatter(random.fork(), barriers);
   Judge judge;
   for (int i = 0; i < 400; ++i) {
@@ -319,9 +312,8 @@ void run_history(std::uint64_t seed, bool barriers, Format format) {
     } else if (random.chance(1, 150)) {
       const std::uint64_t base = steady.state.next_token() + 10;
       const RingId cold = ring(random.between(1, 3));
-      steady.state.start_cold(cold, base, base::Duration(seed));
-      reloaded.state.start_cold(cold, base, base::Duration(seed));
-      use_format();
+      steady.start_cold(cold, base, base::Duration(seed));
+      reloaded.start_cold(cold, base, base::Duration(seed));
       judge.forget_opens();
     } else {
       const Processor origin = chatter.origin();
@@ -338,10 +330,8 @@ void run_history(std::uint64_t seed, bool barriers, Format format) {
 }
 
 TEST_CASE("replicas that apply the same commands agree, through snapshots, whatever is said") {
-  for (const Format format : {kFormatOfLists, kFormatOfShares}) {
-    for (std::uint64_t seed = 1; seed <= 150; ++seed) run_history(seed, false, format);
-    for (std::uint64_t seed = 1; seed <= 150; ++seed) run_history(seed, true, format);
-  }
+  for (std::uint64_t seed = 1; seed <= 300; ++seed) run_history(seed, false);
+  for (std::uint64_t seed = 1; seed <= 300; ++seed) run_history(seed, true);
 }
 
 // The image of a state with some of everything in it.

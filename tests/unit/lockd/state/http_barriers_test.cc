@@ -139,22 +139,5 @@ TEST_CASE("the arrivals of an HTTP session are limited, and count towards its ca
   CHECK(bench.reload(limits));
 }
 
-TEST_CASE("the operations of format 13 change nothing in an older table") {
-  for (const HttpOperation& operation : {campaign(1, "a", "v"), arrive(1, "b", 1), withdraw(1)}) {
-    Bench bench;
-    bench.use(Format{12});
-    bench.state.set_lease_terms({std::chrono::seconds(15), {}});
-    const Effects opened = bench.apply(kOne, OpenHttp{{}, {}, "billing", 1000, 5000, true, "", ""});
-    const HttpCredentials own{{only<HttpApplied>(opened).at(0).opened, {}}, "billing"};
-    const std::uint64_t before = bench.state.digest();
-    const Command::Body command = OperateHttp{{}, own, {}, operation};
-    const OlderForm older = older_form(command).value();
-    CHECK(older.below == feature::http_barriers.format);
-    for (const Command::Body& body : {command, older.body})
-      CHECK(only<HttpApplied>(bench.apply(kOne, body)).at(0).status == kHttpUnsupported);
-    CHECK(bench.state.digest() == before);
-  }
-}
-
 }  // namespace
 }  // namespace lockd

@@ -13,7 +13,6 @@ namespace lockd {
 // The table is replaced by its snapshot after each HTTP command.
 struct HttpBench : Bench {
   explicit HttpBench(const StateLimits& limits = {}) : Bench(limits) {
-    use(kNewestFormat);
     const std::chrono::seconds lease(2);
     state.set_lease_terms({std::chrono::seconds(15), {{kOne.node, lease}, {kTwo.node, lease}}});
     own = open_http();

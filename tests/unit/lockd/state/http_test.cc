@@ -67,15 +67,6 @@ TEST_CASE("an HTTP lease lies between the node's lease and the limit [safety rul
   CHECK(bench.try_open(15'001).status == Status::invalid);
 }
 
-TEST_CASE("a table in format 11 opens no HTTP session") {
-  Bench bench;
-  bench.use(Format{11});
-  const std::uint64_t before = bench.state.digest();
-  const Effects effects = bench.apply(kOne, OpenHttp{{}, {}, "billing", 0, 0, true, "", ""});
-  CHECK(only<HttpApplied>(effects).at(0).status == Status::invalid);
-  CHECK(bench.state.digest() == before);
-}
-
 TEST_CASE("an EXPIRE misses an HTTP session that was renewed since [safety rule 96]") {
   HttpBench bench;
   bench.operate(lock(1, "a"));

@@ -13,18 +13,16 @@ using namespace std::chrono_literals;
 
 // Node 1 has a lease of 2 s, and node 2 one of 5 s.
 struct LeaseBench : Bench {
-  explicit LeaseBench(Format format = kNewestFormat) { activate(format); }
+  LeaseBench() { activate(); }
 
-  void activate(Format format, const std::vector<Departure>& departures = {},
-                base::Duration lease_max = 5s) {
+  void activate(const std::vector<Departure>& departures = {}, base::Duration limit = 15s) {
     leave_rings_of(departures);
     Activate message;
     message.departures = departures;
-    message.lease_max = lease_max;
-    message.set.emplace().format = format;
+    message.set.emplace().format = kOldestFormat;
     message.set->members.push_back(
         {.id = base::NodeId{1}, .name = "", .addresses = {}, .more = {}});
-    message.leases = {15s, {{kOne.node, 2s}, {kTwo.node, 5s}}};
+    message.leases = {limit, {{kOne.node, 2s}, {kTwo.node, 5s}}};
     Effects effects;
     apply_activate(now_ring, message, state, effects);
     REQUIRE(reload());
@@ -79,34 +77,35 @@ TEST_CASE("the lease of an orphan does not change while it waits") {
   CHECK(bench.lease_of(program) == 2s);
 }
 
-TEST_CASE("sessions enter format 12 with the table's longest lease [safety rule 92]") {
-  LeaseBench bench(Format{11});
-  bench.activate(Format{11}, {}, 30s);
-  const Client old = bench.client(kOne, 1);
-  bench.activate(kNewestFormat, {}, 30s);
-  CHECK(bench.lease_of(old) == 30s);
+TEST_CASE("a session keeps its lease when the limit falls below it") {
+  LeaseBench bench;
+  bench.activate({}, 30s);
+  const Client program = bench.client(kOne, 1);
+  bench.raise(program, 30s);
+  bench.activate();
+  CHECK(bench.lease_of(program) == 30s);
   CHECK(bench.lease_of(bench.client(kOne, 2)) == 2s);
   CHECK(bench.state.longest_lease() == 30s);
-  bench.apply(kOne, Close{old.session, old.generation});
+  bench.apply(kOne, Close{program.session, program.generation});
   CHECK(bench.state.longest_lease() == 15s);
 }
 
-TEST_CASE("a table returns to format 11 after a void attempt [safety rule 92]") {
-  LeaseBench bench(Format{11});
-  Client program = bench.client(kOne, 1);
-  const Client other = bench.client(kTwo, 1);
-  bench.apply(kOne, Acquire{program.request(program.next++),
-                            "default",
-                            "a",
-                            dlm::Mode::ex,
-                            base::lock_flag::persistent,
-                            {},
-                            0});
-  bench.apply(kOne, Close{program.session, program.generation});
-  bench.activate(kNewestFormat);
-  bench.activate(Format{11}, {{kOne, ring(1)}});
-  CHECK(bench.state.lease_terms() == nullptr);
-  CHECK(bench.lease_of(other) >= 5s);
+TEST_CASE("the lease from before a cold start counts until its wait is over") {
+  Bench bench;
+  bench.start_cold(ring(2), 1, 30s);
+  CHECK(bench.state.longest_lease() == 30s);
+  bench.apply(kOne, ColdEnd{ring(2)});
+  CHECK(bench.state.longest_lease() == 15s);
+}
+
+// The lease is part of the digest.
+TEST_CASE("the failure of a cold start has the lease from before it, as in 0.11.0") {
+  ClusterSettings settings;
+  settings.retaining = {{"disk"}};
+  Bench bench;
+  bench.start_cold(ring(2), 1, 30s, settings);
+  const SessionId failure = bench.state.cold_failure_of(base::bytes_of("disk")).value();
+  CHECK(bench.state.lease_of(*bench.state.find(failure)) == 30s);
 }
 
 TEST_CASE("a long lease delays the recovery of only the lockspaces that it uses [safety rule 88]") {
@@ -121,7 +120,7 @@ TEST_CASE("a long lease delays the recovery of only the lockspaces that it uses 
   bench.raise(backup, 15s);
   bench.acquire(backup, "backup");
   bench.join(backup, "joined");
-  bench.activate(kNewestFormat, {{kOne, ring(1)}});
+  bench.activate({{kOne, ring(1)}});
 
   for (const Mark& mark : bench.state.orphans()) {
     if (mark.session != backup.session) bench.expire({kOne, mark.session});
@@ -139,45 +138,41 @@ TEST_CASE("a long lease delays the recovery of only the lockspaces that it uses 
 }
 
 TEST_CASE("a slot waits only for the dead locks in joined lockspaces [safety rule 59]") {
-  for (const Format format : {Format{12}, kNewestFormat}) {
-    for (const std::string joined : {"journal", "default"}) {
-      for (const bool closes_first : {false, true}) {
-        CAPTURE(format);
-        CAPTURE(joined);
-        CAPTURE(closes_first);
-        LeaseBench bench(format);
-        Client mount = bench.client(kOne, 1, 0);
-        Client survivor = bench.client(kTwo, 1, 0);
-        bench.join(mount, joined);
-        bench.join(survivor, joined);
-        Client large = bench.client(kOne, 2);
-        for (std::size_t i = 0; i < 4 * StateLimits().purge_step; ++i)
-          bench.acquire(large, std::to_string(i));
-        if (closes_first) bench.apply(kOne, Close{large.session, large.generation});
-        bench.activate(format, {{kOne, ring(1)}});
-        for (const Mark& mark : bench.state.orphans()) bench.apply(kTwo, Expire{mark});
-        if (format != kNewestFormat) bench.activate(kNewestFormat);
-        bench.apply(kTwo, Purge{});
-        bench.resume(kTwo, survivor, 2);  // This looks for recovered slots too.
+  for (const std::string joined : {"journal", "default"}) {
+    for (const bool closes_first : {false, true}) {
+      CAPTURE(joined);
+      CAPTURE(closes_first);
+      LeaseBench bench;
+      Client mount = bench.client(kOne, 1, 0);
+      Client survivor = bench.client(kTwo, 1, 0);
+      bench.join(mount, joined);
+      bench.join(survivor, joined);
+      Client large = bench.client(kOne, 2);
+      for (std::size_t i = 0; i < 4 * StateLimits().purge_step; ++i)
+        bench.acquire(large, std::to_string(i));
+      if (closes_first) bench.apply(kOne, Close{large.session, large.generation});
+      bench.activate({{kOne, ring(1)}});
+      for (const Mark& mark : bench.state.orphans()) bench.apply(kTwo, Expire{mark});
+      bench.apply(kTwo, Purge{});
+      bench.resume(kTwo, survivor, 2);  // This looks for recovered slots too.
 
-        REQUIRE(bench.state.locks().count_of(large.session) > 0);
-        CHECK(bench.state.lockspaces().find(joined)->gone.empty() == (joined == "journal"));
-        REQUIRE(bench.reload());
-        while (bench.state.purge_pending()) bench.apply(kTwo, Purge{});
-        CHECK(bench.state.lockspaces().find(joined)->gone.empty());
-      }
+      REQUIRE(bench.state.locks().count_of(large.session) > 0);
+      CHECK(bench.state.lockspaces().find(joined)->gone.empty() == (joined == "journal"));
+      REQUIRE(bench.reload());
+      while (bench.state.purge_pending()) bench.apply(kTwo, Purge{});
+      CHECK(bench.state.lockspaces().find(joined)->gone.empty());
     }
   }
 }
 
 // Node 1 was cut off while two programs held locks, and has joined again in a new slot.
 struct ReturnedBench : LeaseBench {
-  explicit ReturnedBench(Format format) : LeaseBench(format) {
+  ReturnedBench() {
     join(holder, "default");
     acquire(holder, "old");
     Client dead = client(kOne, 2, 0);
     acquire(dead, "journal");
-    activate(format, {{kOne, now_ring}});
+    activate({{kOne, now_ring}});
     marks = state.orphans();
     admin = client(kOne, 3, 0);
     join(admin, "default");
@@ -206,19 +201,17 @@ struct ReturnedBench : LeaseBench {
 };
 
 TEST_CASE("new sessions of a returned node do not delay its old slot [safety rule 85]") {
-  for (const Format format : {Format{11}, kNewestFormat}) {
-    for (const base::Duration lease : {2s, 15s}) {
-      for (const bool by_force : {false, true}) {
-        ReturnedBench bench(format);
-        Client program = bench.client(kOne, 4, 0);
-        bench.apply(kOne, JoinLockspace{program.request(program.next++), JoinLockspace::Kind::open,
-                                        0, "default"});
-        bench.acquire(program, "new");
-        bench.make_orphan(program, lease, by_force);
-        CHECK_FALSE(bench.is_recovered());
-        bench.expire_old_sessions();
-        CHECK(bench.is_recovered() == (format == kNewestFormat));
-      }
+  for (const base::Duration lease : {2s, 15s}) {
+    for (const bool by_force : {false, true}) {
+      ReturnedBench bench;
+      Client program = bench.client(kOne, 4, 0);
+      bench.apply(kOne, JoinLockspace{program.request(program.next++), JoinLockspace::Kind::open, 0,
+                                      "default"});
+      bench.acquire(program, "new");
+      bench.make_orphan(program, lease, by_force);
+      CHECK_FALSE(bench.is_recovered());
+      bench.expire_old_sessions();
+      CHECK(bench.is_recovered());
     }
   }
 }
@@ -226,7 +219,7 @@ TEST_CASE("new sessions of a returned node do not delay its old slot [safety rul
 TEST_CASE("a resumed session that becomes an orphan again delays its old slot [safety rule 85]") {
   for (const base::Duration lease : {2s, 15s}) {
     for (const bool by_force : {false, true}) {
-      ReturnedBench bench(kNewestFormat);
+      ReturnedBench bench;
       bench.resume(kOne, bench.holder, 2);
       bench.holder.generation = Generation{2};
       bench.make_orphan(bench.holder, lease, by_force);

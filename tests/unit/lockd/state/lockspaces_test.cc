@@ -32,7 +32,6 @@ const Lockspace& space(const Bench& bench) {
 
 TEST_CASE("only root and the owner change the permissions of a lockspace") {
   Bench bench;
-  bench.use(kNewestFormat);
   Client owner = bench.client(kOne, 1, 1000);
   Client other = bench.client(kTwo, 1, 1001);
   const auto set = [&](Client& by, std::uint16_t permissions) {
@@ -151,7 +150,7 @@ TEST_CASE("the slot of a failed member is nobody else's before its locks are fre
 }
 
 TEST_CASE(
-    "a failed member is recovered when its sessions have ended or are resumed, though it is back") {
+    "a failed member that is back in the same life is a member again once a session resumes") {
   Bench bench;
   Client a = bench.client(kOne, 1);
   Client lost = bench.client(kOne, 2);
@@ -166,10 +165,9 @@ TEST_CASE(
   acquire_in_space(bench, fresh, "y", dlm::Mode::ex);
   const Effects resumed =
       bench.apply(kOne, Resume{a.session, Generation{2}, secret(1), instance(1)});
-  CHECK(only<LockspaceChanged>(resumed).empty());
-  CHECK(space(bench).gone.size() == 1);
-  bench.apply(kTwo, Expire{bench.mark_of(lost)});
-  while (bench.state.purge_pending()) bench.apply(kTwo, Purge{});
+  CHECK(only<LockspaceChanged>(resumed).size() == 2);
+  CHECK(space(bench).member(kOne.node) != nullptr);
+  CHECK(bench.state.find(lost.session)->orphaned());
   CHECK(space(bench).gone.empty());
 }
 
@@ -184,6 +182,9 @@ TEST_CASE("a node does not leave what its sessions lock, but by force, which end
   const Effects effects = leave(bench, a, true);
   CHECK(only<SessionEnded>(effects).at(0).session == b.session);
   CHECK(only<Replied>(effects).at(0).reply.status == Status::done);
+  CHECK(bench.state.counts().locks == 1);  // Its program may still rely on it [safety rule 72].
+  bench.apply(kTwo, Expire{bench.mark_of(b)});
+  bench.apply(kTwo, Purge{});
   CHECK(bench.state.counts().locks == 0);
 }
 
@@ -219,6 +220,7 @@ TEST_CASE("users hear of a failed member at once, and of its recovery when its l
   CHECK(space(bench).generation == 3);
   REQUIRE(space(bench).gone.size() == 1);
   CHECK(space(bench).gone[0].slot == 1);
+  bench.expire_daemons();
   CHECK(only<LockspaceChanged>(bench.apply(kTwo, Expire{bench.mark_of(a)})).empty());
   const std::vector<LockspaceChanged> told = only<LockspaceChanged>(bench.apply(kTwo, Purge{}));
   REQUIRE(told.size() == 1);
@@ -235,8 +237,7 @@ Processor life(std::uint32_t node, std::uint64_t incarnation) {
 
 // Node 2 looks on while node 1 fails and comes back.
 struct Comeback {
-  explicit Comeback(Format format = kFormatOfShares) {
-    bench.use(format);
+  Comeback() {
     p = bench.client(life(1, 1), 1);
     onlooker = bench.client(kTwo, 1);
     join(bench, p, Kind::create);
@@ -244,7 +245,9 @@ struct Comeback {
   }
 
   Effects fail(std::uint64_t incarnation) {
-    return bench.depart({{life(1, incarnation), ring(incarnation)}});
+    Effects effects = bench.depart({{life(1, incarnation), ring(incarnation)}});
+    bench.expire_daemons();
+    return effects;
   }
 
   // Its effects, after a snapshot on the way.
@@ -317,16 +320,6 @@ TEST_CASE("the slot that a node comes back to is its own, also when a lower one 
   CHECK(space(c.bench).member(base::NodeId{3})->slot == 3);
 }
 
-TEST_CASE("below the format of shares a resumed session leaves its node out, as before") {
-  Comeback c(kFormatOfSets);
-  acquire_in_space(c.bench, c.p, "x", dlm::Mode::ex);
-  c.fail(1);
-  CHECK(c.told(c.resume(c.p, life(1, 2))) == 1);
-  CHECK(c.slot() == 0);
-  CHECK(c.recovered());
-  CHECK(space(c.bench).generation == 3);
-}
-
 TEST_CASE("of several sessions one is enough, and who stays away ends like one on a member") {
   Comeback c;
   Client late = c.bench.client(life(1, 1), 2);
@@ -351,22 +344,19 @@ TEST_CASE("who locks in a lockspace that its node has joined brings the node bac
 }
 
 TEST_CASE("a failed member is not recovered while a lock of an earlier life of its node is held") {
-  for (const Format format : {kFormatOfSets, kFormatOfShares}) {
-    Comeback c(format);
-    acquire_in_space(c.bench, c.p, "x", dlm::Mode::ex);
-    c.fail(1);
-    c.resume(c.p, life(1, 2));
-    c.fail(2);
-    Client q = c.bench.client(life(1, 3), 1);
-    join(c.bench, q, Kind::create);
-    c.fail(3);
-    c.resume(q, life(1, 4));
-    CHECK(c.recovered() == (format == kFormatOfSets));
-    if (format == kFormatOfSets) continue;
-    CHECK(c.slot() == 3);
-    CHECK(c.told(c.expire(c.p)) == 1);
-    CHECK(c.recovered());
-  }
+  Comeback c;
+  acquire_in_space(c.bench, c.p, "x", dlm::Mode::ex);
+  c.fail(1);
+  c.resume(c.p, life(1, 2));
+  c.fail(2);
+  Client q = c.bench.client(life(1, 3), 1);
+  join(c.bench, q, Kind::create);
+  c.fail(3);
+  c.resume(q, life(1, 4));
+  CHECK_FALSE(c.recovered());
+  CHECK(c.slot() == 3);
+  CHECK(c.told(c.expire(c.p)) == 1);
+  CHECK(c.recovered());
 }
 
 TEST_CASE("nor while the lock is of a session that was late already when its node came back") {
@@ -388,7 +378,7 @@ TEST_CASE("nor while the lock is of a session that was late already when its nod
 }
 
 TEST_CASE("a failed slot waits for a late session that had come from another failed node") {
-  Comeback c(kNewestFormat);
+  Comeback c;
   Client moved = c.bench.client(daemon(3), 1);
   join(c.bench, moved, Kind::create);
   acquire_in_space(c.bench, moved, "there", dlm::Mode::ex);

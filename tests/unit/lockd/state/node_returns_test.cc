@@ -11,7 +11,6 @@ struct AbsenceRig : Bench {
   static constexpr std::uint64_t kBoot = 77;
 
   explicit AbsenceRig(std::uint32_t uid = 0) : program(client(kOne, 1, uid)) {
-    use(kNewestFormat);
     apply(kOne, NodePresent{kBoot});
     join(program, JoinLockspace::Kind::create);
   }

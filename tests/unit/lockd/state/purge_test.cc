@@ -9,9 +9,8 @@ namespace lockd {
 namespace {
 
 // Returns how many PURGEs free a session of `locks` locks, which has expired after 20 large ones.
-int purges_until_free(Format format, std::uint32_t uid, int locks) {
+int purges_until_free(std::uint32_t uid, int locks) {
   Bench bench;
-  bench.use(format);
   std::vector<Client> clients;
   for (std::uint64_t number = 1; number <= 21; ++number) {
     const bool is_last = number == 21;
@@ -32,12 +31,8 @@ int purges_until_free(Format format, std::uint32_t uid, int locks) {
 }
 
 TEST_CASE("a failover does not wait until larger sessions are freed [safety rule 59]") {
-  CHECK(purges_until_free(kNewestFormat, 1000, 1) == 1);
-  CHECK(purges_until_free(kNewestFormat, 1001, 500) == 2);
-}
-
-TEST_CASE("before format 13, PURGE frees the oldest session first") {
-  CHECK(purges_until_free(12, 1001, 1) == 21);
+  CHECK(purges_until_free(1000, 1) == 1);
+  CHECK(purges_until_free(1001, 500) == 2);
 }
 
 }  // namespace

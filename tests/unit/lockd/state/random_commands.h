@@ -51,15 +51,13 @@ class RandomCommands {
       const auto [id, hold] = one_of(state.minimum_holds().all());
       return {any_daemon(), HoldTick{id, hold.milliseconds_left}};
     }
-    if (state.has(feature::node_returns) && random_.chance(1, 20))
-      return {any_daemon(), NodePresent{random_.below(8) / 7}};
+    if (random_.chance(1, 20)) return {any_daemon(), NodePresent{random_.below(8) / 7}};
     if (random_.chance(1, 8)) return of_daemons(state, *one_of(clients));
     const Session& session = *one_of(clients);
     if (random_.chance(1, 8) && !state.houses().empty()) return publish(state, clients);
     if (random_.chance(1, barriers_in_ten_ > 1 ? 5 : 20))
       return {session.at, of_lockspaces(session)};
-    if (state.lease_terms() != nullptr && random_.chance(1, 12))
-      return {session.at, of_leases(state, session)};
+    if (random_.chance(1, 12)) return {session.at, of_leases(state, session)};
     if (random_.chance(barriers_in_ten_, 10)) return {session.at, of_barriers(state, session)};
     return {session.at, of_locks(state, session)};
   }
@@ -84,7 +82,7 @@ class RandomCommands {
                             below<HttpOperation::Wait>(random_.chance(1, 2) ? 1 : 3),
                             random_.chance(1, 2),
                             below<std::uint32_t>(400'000)};
-    if (state.has(feature::http_barriers) && random_.chance(1, 3)) {
+    if (random_.chance(1, 3)) {
       operation.kind = static_cast<HttpOperation::Kind>(3 + random_.below(3));
       operation.value = name();
       operation.parties = below<std::uint32_t>(5);
@@ -209,8 +207,7 @@ class RandomCommands {
     const dlm::LockView lock = one_of(locks);
     const RequestId id = lock.lock.acquired_by;
     const dlm::ValueBlock value{below<std::byte>(256)};
-    if (state.has(feature::minimum_holds) && random_.chance(1, 10))
-      return KeepLock{request(session), id, below<std::uint32_t>(400'000)};
+    if (random_.chance(1, 10)) return KeepLock{request(session), id, below<std::uint32_t>(400'000)};
     if (lock.waiting && kind < 10) return Cancel{request(session), id};
     if (lock.waiting && kind == 10) {
       return EndDeadlock{
@@ -288,12 +285,11 @@ class RandomCommands {
 // Limits that a short history reaches.
 inline StateLimits tiny_limits(base::Random& random) {
   StateLimits limits;
-  limits.sessions.sessions_max = limits.sessions.sessions_max_with_slots = random.between(3, 12);
+  limits.sessions.sessions_max_with_slots = random.between(3, 12);
   limits.sessions.sessions_per_user_max = 4;
   limits.sessions.unacknowledged_max = 8;
   limits.locks.locks = random.between(4, 60);
   limits.locks.resources = random.between(2, 8);
-  limits.locks.locks_per_session = random.between(1, 12);
   limits.lockspaces.lockspaces = random.between(1, 3);
   limits.lockspaces.per_session = random.between(1, 3);
   limits.barriers.barriers = random.between(2, 8);

@@ -24,13 +24,10 @@ class RetentionHistory {
     const bool cold = random_.chance(1, 4);
     for (Bench* bench : {&steady_, &reloaded_}) {
       if (cold) {
-        bench->state.start_cold(ring(1), 1, {});
+        bench->start_cold(ring(1), 1, {}, settings);
       } else {
-        bench->use(kNewestFormat);
+        bench->use(kOldestFormat, settings);
       }
-      bench->use(kNewestFormat, settings);
-      bench->state.set_lease_terms(
-          {std::chrono::seconds(15), {{kOne.node, std::chrono::seconds(2)}}});
     }
   }
 

@@ -15,10 +15,7 @@ namespace lockd {
 struct RetentionRig : Bench {
   using Mode = dlm::Mode;
 
-  explicit RetentionRig(const StateLimits& chosen = {}) : Bench(chosen), limits(chosen) {
-    use(kNewestFormat);
-    start();
-  }
+  explicit RetentionRig(const StateLimits& chosen = {}) : Bench(chosen), limits(chosen) { start(); }
 
   void start() {
     mark({"disk"});

@@ -119,26 +119,12 @@ TEST_CASE_FIXTURE(RetentionRig, "a mark that follows the failure retains no unre
   SUBCASE("it is revoked") {
     revoke(holder, held);
   }
-  SUBCASE("its node was cut off before the update, and it is revoked") {
-    use(feature::retention.format - 1, {});
-    cut_off();
-    mark({"disk"});
-    revoke(holder, held);
-  }
   mark({"disk"});
   unlock(root, first);
   cut_off();
   let_time_pass();
   CHECK(!is_free("held"));
   CHECK(is_free("granted too late"));
-}
-
-TEST_CASE_FIXTURE(RetentionRig, "a table forgets its suspects when the format falls") {
-  lock(holder, "a");
-  cut_off();
-  REQUIRE(!state.failures().suspects().empty());
-  use(feature::retention.format - 1, {});
-  CHECK(state.failures().suspects().empty());
 }
 
 TEST_CASE_FIXTURE(RetentionRig, "a revoked program leaves only the locks that it has heard of") {
@@ -153,8 +139,7 @@ TEST_CASE_FIXTURE(RetentionRig, "a revoked program leaves only the locks that it
 }
 
 TEST_CASE_FIXTURE(RetentionRig, "a new mark is not in effect during the wait of a cold start") {
-  state.start_cold(ring(5), state.next_token(), {});
-  mark({"other"});
+  start_cold(ring(5), state.next_token());
   mark({"disk"});
   CHECK(state.has_cached_locks_in("disk"));
   apply(kTwo, ColdEnd{ring(5)});
@@ -239,7 +224,6 @@ TEST_CASE_FIXTURE(RetentionRig, "a retaining lockspace has no cached locks [safe
 TEST_CASE("retained locks count against the share of their user, but failures are not sessions") {
   StateLimits limits;
   limits.locks.locks = 100;
-  limits.locks.locks_per_session = 10;
   limits.sessions.sessions_per_user_max = 1;
   RetentionRig rig(limits);
   int held = 0;

@@ -166,7 +166,7 @@ TEST_CASE("the image of a table with a bit flipped is refused, or is of another 
 
 TEST_CASE("an image over the limits, or one that contradicts itself, is refused") {
   SessionLimits small;
-  small.sessions_max = small.sessions_max_with_slots = 2;
+  small.sessions_max_with_slots = 2;
   CHECK_FALSE(table_of(image_of(sample()), small).has_value());
   small = {};
   small.daemons_max = 1;
@@ -225,7 +225,7 @@ TEST_CASE("a table knows whose sessions were left, orphans and dead ones, by lif
   CHECK_FALSE(table.left_any(second));
 }
 
-// What the table keeps for each user, from kFormatOfShares on.
+// What the table keeps for each user.
 
 namespace flag = base::lock_flag;
 
@@ -235,7 +235,7 @@ constexpr std::uint32_t kModest = 1001;
 StateLimits small() {
   StateLimits limits;
   limits.locks.locks = limits.locks.resources = 128;
-  limits.sessions.sessions_max = 64;
+  limits.sessions.sessions_max_with_slots = 64;
   limits.sessions.sessions_per_user_max = 10;
   return limits;
 }
@@ -259,7 +259,6 @@ Reply acquire_in(Bench& bench, Client& c, const std::string& lockspace, const st
 
 TEST_CASE("who takes all locks that he can leaves some to others, and to root") {
   Bench bench(small());
-  bench.use(kFormatOfShares);
   Client greedy = bench.client(kOne, 1, kGreedy);
   Client again = bench.client(kOne, 2, kGreedy);
   Client modest = bench.client(kOne, 3, kModest);
@@ -273,43 +272,19 @@ TEST_CASE("who takes all locks that he can leaves some to others, and to root") 
   CHECK(bench.state.counts().locks < 128);
 }
 
-TEST_CASE("below the format of shares who came first may take everything, as before") {
+TEST_CASE("a semaphore admits as many holders as it has slots") {
   Bench bench(small());
-  bench.use(kFormatOfSets);
-  Client greedy = bench.client(kOne, 1, kGreedy);
-  CHECK(take_all(bench, greedy, "a") == 128);
-}
-
-TEST_CASE("a cluster has semaphores, and more sessions, when all its nodes know them") {
-  for (const Format format : {kFormatOfRights, kFormatOfSlots}) {
-    CAPTURE(format);
-    Bench bench(small());
-    bench.use(format);
-    const bool known = format == kFormatOfSlots;
-    std::vector<Client> clients;
-    for (std::uint64_t number = 1; number <= 3; ++number) {
-      clients.push_back(bench.client(kOne, number, kModest));
-      Client& c = clients.back();
-      Acquire slot{c.request(c.next++), "default", "gpu", dlm::Mode::ex, 0, {}, 0};
-      slot.slots = 2;
-      const Status expected = !known       ? Status::invalid
-                              : number < 3 ? Status::granted
-                                           : Status::queued;
-      CHECK(Bench::reply(bench.apply(c.at, slot)).status == expected);
-    }
-    std::size_t sessions = clients.size();
-    for (std::uint32_t user = 1; sessions < 100; ++user) {
-      const auto outcome = bench.open(kTwo, 1 + sessions, 2000 + user).outcome;
-      if (outcome != Opened::Outcome::opened) break;
-      ++sessions;
-    }
-    CHECK((sessions >= 100) == known);
+  for (std::uint64_t number = 1; number <= 3; ++number) {
+    Client c = bench.client(kOne, number, kModest);
+    Acquire slot{c.request(c.next++), "default", "gpu", dlm::Mode::ex, 0, {}, 0};
+    slot.slots = 2;
+    CHECK(Bench::reply(bench.apply(c.at, slot)).status ==
+          (number < 3 ? Status::granted : Status::queued));
   }
 }
 
 TEST_CASE("a request for several counts each lock") {
   Bench bench(small());
-  bench.use(kFormatOfShares);
   Client greedy = bench.client(kOne, 1, kGreedy);
   take_all(bench, greedy, "a");
   Client modest = bench.client(kOne, 2, kModest);
@@ -320,7 +295,6 @@ TEST_CASE("a request for several counts each lock") {
 
 TEST_CASE("sessions of one user at a node have a limit that the cluster sets") {
   Bench bench(small());
-  bench.use(kFormatOfShares);
   const auto open_all = [&](std::uint32_t uid, std::uint64_t from) {
     std::uint64_t number = from;
     while (bench.open(kOne, number, uid).outcome == Opened::Outcome::opened) ++number;
@@ -329,7 +303,7 @@ TEST_CASE("sessions of one user at a node have a limit that the cluster sets") {
   CHECK(open_all(kGreedy, 1) == 10);
   ClusterSettings settings;
   settings.sessions_per_user = 1000;
-  bench.use(kFormatOfShares, settings);
+  bench.use(kOldestFormat, settings);
   CHECK(bench.state.sessions_per_user() == 1000);
   const std::uint64_t more = open_all(kGreedy, 100);
   CHECK(more >= 35);
@@ -342,30 +316,22 @@ TEST_CASE("a machine outside the ring has as many sessions as many users") {
   StateLimits limits = small();
   limits.sessions.sessions_max_with_slots = 10'000;
   Bench bench(limits);
-  bench.use(kFormatOfSlots);
   CHECK(bench.state.sessions_per_user(kGreedy) == 10);
   CHECK(bench.state.sessions_per_user(kFirstUidOfAgents + 7) == 10 * kUsersOfAgent);
 }
 
 TEST_CASE("nobody can use up the lockspaces") {
-  StateLimits limits = small();
-  limits.locks.lockspaces = 4;
-  for (const Format format : {kFormatOfSets, kFormatOfShares}) {
-    Bench bench(limits);
-    bench.use(format);
-    Client a = bench.client(kOne, 1);
-    Status last{};
-    for (int i = 0; i < 5; ++i) {
-      last = acquire_in(bench, a, "space" + std::to_string(i), "x").status;
-    }
-    CHECK(last == (format == kFormatOfSets ? Status::too_many_locks : Status::granted));
-    CHECK(bench.reload(limits));
+  Bench bench;
+  Client a = bench.client(kOne, 1);
+  for (int i = 0; i < 2000; ++i) {
+    REQUIRE(acquire_in(bench, a, "space" + std::to_string(i), "x").status == Status::granted);
+    a.acknowledged = a.next - 1;
   }
+  CHECK(bench.reload());
 }
 
 TEST_CASE("whoever is in the group of a lockspace may use it, if the group may") {
   Bench bench;
-  bench.use(kFormatOfShares);
   Client root = bench.client(kOne, 1, 0);
   const auto open = [&](std::uint64_t number, std::vector<std::uint32_t> groups) {
     const Open command{OpenNumber{number}, secret(1), instance(1), kGreedy, 50, 7, "p",
@@ -386,7 +352,6 @@ TEST_CASE("orphans of one lockspace are dropped, step by step, and the others st
   StateLimits limits;
   limits.purge_step = 8;
   Bench bench(limits);
-  bench.use(kFormatOfShares);
   Client a = bench.client(kOne, 1);
   std::vector<Reply> kept;
   for (int i = 0; i < 20; ++i) {
@@ -423,7 +388,6 @@ struct LongDeadlock {
   }
 
   LongDeadlock() : bench(limits()) {
-    bench.use(kFormatOfShares);
     a = bench.client(kOne, 1);
     b = bench.client(kTwo, 1);
     want(a, "x");

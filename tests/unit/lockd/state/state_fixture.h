@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
 #include <string>
 #include <utility>
@@ -61,7 +62,13 @@ std::vector<Kind> only(const Effects& effects) {
 }
 
 struct Bench {
-  explicit Bench(const StateLimits& limits = {}) : state(limits) {}
+  explicit Bench(const StateLimits& limits = {}) : state(limits) { begin_first_epoch(); }
+
+  void start_cold(RingId cold, std::uint64_t token_base, base::Duration lease = {},
+                  const ClusterSettings& settings = {}) {
+    state.start_cold(cold, token_base, lease);
+    begin_first_epoch(settings);
+  }
 
   // The effects of a command that `from` has multicast in `now_ring`.
   Effects apply(Processor from, Command::Body body) {
@@ -138,6 +145,15 @@ struct Bench {
     state.begin_membership(set, {});
   }
 
+  // A failed member keeps its slot for one lease in any case, so that its daemon can return
+  // [safety rule 85]. This ends that wait, and no other.
+  void expire_daemons() {
+    for (const Mark& mark : state.orphans()) {
+      if (state.houses().contains(mark.session)) apply(kTwo, Expire{mark});
+    }
+    while (state.purge_pending()) apply(kTwo, Purge{});
+  }
+
   Mark mark_of(const Client& c) const { return *state.find(c.session)->mark(); }
 
   // Replaces the state by what its snapshot says; false if it is refused or has another digest.
@@ -152,6 +168,13 @@ struct Bench {
 
   State state;
   RingId now_ring = ring(1);
+
+ private:
+  // Node 1 has a lease of 2 s, and the others have the limit of 15 s.
+  void begin_first_epoch(const ClusterSettings& settings = {}) {
+    use(kOldestFormat, settings);
+    state.set_lease_terms({std::chrono::seconds(15), {{kOne.node, std::chrono::seconds(2)}}});
+  }
 };
 
 }  // namespace lockd

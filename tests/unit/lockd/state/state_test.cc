@@ -78,7 +78,7 @@ TEST_CASE("a session id is not used again after a cold start with a higher base"
   Bench bench;
   Client before = bench.client(kOne, 1);
   const std::uint64_t base = bench.state.next_token() + 1000;
-  bench.state.start_cold(ring(2), base, base::Duration(5));
+  bench.start_cold(ring(2), base, base::Duration(5));
   CHECK(bench.state.find(before.session) == nullptr);
   CHECK(base::value(bench.client(kOne, 2).session) >= base);
 }
@@ -99,16 +99,16 @@ TEST_CASE("one user has a limited number of sessions at a node, and the OPEN's n
 
 TEST_CASE("sessions of all users together are limited, and so are daemons") {
   StateLimits limits;
-  limits.sessions.sessions_max = 2;
+  limits.sessions.sessions_max_with_slots = 2;
   limits.sessions.daemons_max = 3;
   Bench bench(limits);
-  bench.open(kOne, 1, 1);
-  bench.open(kTwo, 1, 2);
-  CHECK(bench.open(daemon(3), 1, 3).outcome == Outcome::too_many_sessions);
+  bench.open(kOne, 1, 0);
+  bench.open(kTwo, 1, 0);
+  CHECK(bench.open(daemon(3), 1, 0).outcome == Outcome::too_many_sessions);
   Client gone{kOne, bench.state.find_opened(kOne, OpenNumber{1})->id, Generation{1}};
   bench.apply(kOne, Close{gone.session, gone.generation});
-  CHECK(bench.open(daemon(4), 1, 4).outcome == Outcome::too_many_sessions);
-  CHECK(bench.open(daemon(3), 2, 3).outcome == Outcome::opened);
+  CHECK(bench.open(daemon(4), 1, 0).outcome == Outcome::too_many_sessions);
+  CHECK(bench.open(daemon(3), 2, 0).outcome == Outcome::opened);
 }
 
 TEST_CASE("a lock is granted with a token, the next in the queue when it is released") {
@@ -235,11 +235,11 @@ TEST_CASE("requests far above the acknowledged mark are refused until it rises")
   CHECK(bench.acquire(a, "x", dlm::Mode::cr).status == Status::granted);
 }
 
-TEST_CASE("a session has a limited number of locks") {
+TEST_CASE("the table has a limited number of locks, even for root") {
   StateLimits limits;
-  limits.locks.locks_per_session = 2;
+  limits.locks.locks = 2;
   Bench bench(limits);
-  Client a = bench.client(kOne, 1);
+  Client a = bench.client(kOne, 1, 0);
   const Reply first = bench.acquire(a, "x");
   bench.acquire(a, "y");
   CHECK(bench.acquire(a, "z").status == Status::too_many_locks);
@@ -581,7 +581,7 @@ TEST_CASE("a PURGE with nothing to do changes nothing") {
 
 TEST_CASE("a cold table queues and grants nothing until COLD_END of its ring, then in order") {
   Bench bench;
-  bench.state.start_cold(ring(3), 1000, base::Duration(7));
+  bench.start_cold(ring(3), 1000, base::Duration(7));
   CHECK(bench.state.cold() == ring(3));
   Client a = bench.client(kOne, 1);
   Client b = bench.client(kTwo, 1);
@@ -606,11 +606,11 @@ TEST_CASE("a cold table queues and grants nothing until COLD_END of its ring, th
 
 TEST_CASE("the cold flag outlives ring changes and snapshots") {
   Bench bench;
-  bench.state.start_cold(ring(3), 1000, base::Duration(7));
+  bench.start_cold(ring(3), 1000, base::Duration(7));
   bench.depart({{kTwo, ring(3)}});
   REQUIRE(bench.reload());
   CHECK(bench.state.cold() == ring(3));
-  CHECK(bench.state.longest_lease() == base::Duration(7));
+  CHECK(bench.state.cold_lease() == base::Duration(7));
   Client a = bench.client(kOne, 1);
   CHECK(bench.acquire(a, "x").status == Status::queued);
 }
@@ -619,10 +619,10 @@ TEST_CASE("a cold start forgets everything and is the same on all nodes") {
   Bench with_past;
   Client a = with_past.client(kOne, 1);
   with_past.acquire(a, "x");
-  with_past.state.raise_longest_lease(base::Duration(99));
+  with_past.apply(kOne, RaiseLease{a.session, a.generation, std::chrono::seconds(9)});
   Bench without;
   for (Bench* bench : {&with_past, &without}) {
-    bench->state.start_cold(ring(3), 1000, base::Duration(7));
+    bench->start_cold(ring(3), 1000, base::Duration(7));
   }
   CHECK(with_past.state.digest() == without.state.digest());
   CHECK(with_past.open(kTwo, 1) == without.open(kTwo, 1));
@@ -630,9 +630,9 @@ TEST_CASE("a cold start forgets everything and is the same on all nodes") {
 
 TEST_CASE("what is asked for in a cold start is bounded, tries leave nothing behind") {
   StateLimits limits;
-  limits.locks.locks_per_session = 3;
+  limits.locks.resources = 3;
   Bench bench(limits);
-  bench.state.start_cold(ring(3), 1000, base::Duration(7));
+  bench.start_cold(ring(3), 1000, base::Duration(7));
   Client a = bench.client(kOne, 1);
   Client b = bench.client(kOne, 2);
   for (int i = 0; i < 9; ++i) bench.acquire(a, std::to_string(i), dlm::Mode::ex, true);
@@ -647,7 +647,7 @@ TEST_CASE("the end of a cold start goes in bounded steps too") {
   StateLimits limits;
   limits.purge_step = 2;
   Bench bench(limits);
-  bench.state.start_cold(ring(3), 1000, base::Duration(7));
+  bench.start_cold(ring(3), 1000, base::Duration(7));
   Client a = bench.client(kOne, 1);
   for (int i = 0; i < 3; ++i) bench.acquire(a, std::to_string(i));
   std::size_t granted = only<Settled>(bench.apply(kOne, ColdEnd{ring(3)})).size();
@@ -657,27 +657,26 @@ TEST_CASE("the end of a cold start goes in bounded steps too") {
   CHECK(granted == 3);
 }
 
-TEST_CASE("tokens begin at the base of the epoch; the longest lease only grows") {
+TEST_CASE("tokens begin at the base of the epoch") {
   Bench bench;
   bench.state.raise_token_base(500);
   bench.state.raise_token_base(400);
   CHECK(bench.state.next_token() == 500);
-  bench.state.raise_longest_lease(base::Duration(9));
-  bench.state.raise_longest_lease(base::Duration(8));
-  CHECK(bench.state.longest_lease() == base::Duration(9));
+}
+
+// Nodes with different fingerprints cannot found a cluster together.
+TEST_CASE("the limits have the fingerprint that 0.11.0 sends") {
+  CHECK(StateLimits{}.fingerprint() == 0xd7e3559bbacb3473);
 }
 
 TEST_CASE("the fingerprint of the limits tells each limit apart") {
-  std::vector<StateLimits> limits(10);
-  limits[1].sessions.sessions_max = 1;
-  limits[2].sessions.sessions_per_user_max = 1;
-  limits[3].sessions.daemons_max = 1;
-  limits[4].sessions.unacknowledged_max = 1;
-  limits[5].locks.locks = 1;
-  limits[6].locks.resources = 1;
-  limits[7].locks.lockspaces = 1;
-  limits[8].locks.locks_per_session = 1;
-  limits[9].purge_step = 1;
+  std::vector<StateLimits> limits(7);
+  limits[1].sessions.sessions_per_user_max = 1;
+  limits[2].sessions.daemons_max = 1;
+  limits[3].sessions.unacknowledged_max = 1;
+  limits[4].locks.locks = 1;
+  limits[5].locks.resources = 1;
+  limits[6].purge_step = 1;
   std::set<std::uint64_t> fingerprints;
   for (const StateLimits& one : limits) fingerprints.insert(one.fingerprint());
   CHECK(fingerprints.size() == limits.size());

@@ -185,12 +185,5 @@ TEST_CASE_FIXTURE(AbortRig, "a recovery request passes waiters, but no lock [saf
   CHECK(lock_range(root, {20, 30}).status == Status::queued);
 }
 
-TEST_CASE_FIXTURE(AbortRig, "format 12 gets a release without the flags that it lacks") {
-  const Release release{{holder.request(1)}, {RequestId{1}, Token{1}, kLost | kAborted | kMore}};
-  const OlderForm older = older_form(release).value();
-  CHECK(older.below == feature::whole_failures.format);
-  CHECK(std::get<Release>(older.body).flags == kLost);
-}
-
 }  // namespace
 }  // namespace lockd
