@@ -24,8 +24,6 @@ Setting setting_of(base::Random& random) {
   setting.lockspaces = random.between(1, 2);
   Limits& limits = setting.limits;
   if (random.chance(1, 8)) limits.barriers = random.between(1, 3);
-  if (random.chance(1, 8)) limits.barriers_per_lockspace = random.between(1, 2);
-  if (random.chance(1, 8)) limits.lockspaces = 1;
   if (random.chance(1, 4)) limits.participants = random.between(1, 4);
   if (random.chance(1, 4)) limits.places = random.between(2, 8);
   if (random.chance(1, 4)) limits.outcomes_per_session = random.between(2, 4);
@@ -238,6 +236,8 @@ Command CommandSource::change_members() {
         if (random_.chance(1, 3)) members.nodes.push_back(life);
       }
     } else if (drawn < 4 && there == members.nodes.end()) {
+      // A node is a member in one life at a time.
+      std::erase_if(members.nodes, [&](const Node& node) { return node.first == life.first; });
       members.nodes.push_back(life);
     } else {
       const Session who = session();

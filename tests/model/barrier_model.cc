@@ -100,6 +100,10 @@ BarrierModel::Config BarrierModel::config(std::size_t barrier) const {
   Config config{created.name,      created.parties,     created.of_nodes, created.death,
                 created.two_steps, created.auto_delete, created.patience};
   for (const Fact& fact : facts_) {
+    if (fact.what == What::renewed && fact.barrier == barrier) {
+      config.auto_delete = commands_[fact.index].auto_delete;
+      config.patience = commands_[fact.index].patience;
+    }
     if (fact.what != What::changed || fact.barrier != barrier) continue;
     const Command& change = commands_[fact.index];
     if (change.attribute == Attribute::auto_delete) config.auto_delete = change.number == 1;
@@ -249,8 +253,114 @@ bool BarrierModel::complete(const Config& config, std::uint64_t generation) cons
   }
   return std::all_of(members.nodes.begin(), members.nodes.end(), [&](const Node& node) {
     return std::any_of(people.begin(), people.end(),
-                       [&](const auto& entry) { return entry.second.at == node; });
+                       [&](const auto& entry) { return entry.second.at.first == node.first; });
   });
+}
+
+std::uint64_t BarrierModel::next_generation() const {
+  std::uint64_t last = 0;
+  for (const Fact& fact : facts_) {
+    if (fact.what == What::opened || fact.what == What::outcome)
+      last = std::max(last, fact.generation);
+  }
+  return last + 1;
+}
+
+// ---- Late parties.
+
+void BarrierModel::remember_break(std::size_t barrier, const Outcome& outcome,
+                                  const std::string& deaths) {
+  const Config config = this->config(barrier);
+  Break late;
+  late.deaths = deaths;
+  std::set<std::uint64_t> arrived;
+  for (const auto& [session, person] : outcome.people) {
+    late.notified.insert(session);
+    arrived.insert(config.of_nodes ? person.at.first : session);
+  }
+  if (config.parties > 0) {
+    for (const Fact& fact : facts_) {
+      if (fact.what != What::died || fact.generation != outcome.generation) continue;
+      arrived.insert(config.of_nodes ? fact.at.first : fact.session);
+    }
+    late.parties = arrived;
+    late.missing = config.parties - std::min<std::size_t>(config.parties, arrived.size());
+  } else {
+    late.parties = member_parties(config);
+    const std::set<Node> lives = members(config.name.first).nodes;
+    for (const auto& [session, person] : outcome.people) {
+      // A node that has arrived only in an earlier life has not heard of the break.
+      if (!config.of_nodes) late.parties.erase(session);
+      if (config.of_nodes && lives.contains(person.at)) late.parties.erase(person.at.first);
+    }
+    late.missing = late.parties.size();
+  }
+  late.room = late.notified.size() + late.missing;
+  breaks_.erase(barrier);
+
+  // All barriers have the same owner here, who may take as much room as was left.
+  std::size_t taken = 0;
+  for (const auto& [id, other] : breaks_) taken += other.room;
+  if (late.missing > 0 && taken + late.room <= limits_.places - taken) breaks_[barrier] = late;
+}
+
+std::set<std::uint64_t> BarrierModel::member_parties(const Config& config) const {
+  const Members members = this->members(config.name.first);
+  if (!config.of_nodes) return members.sessions;
+  std::set<std::uint64_t> nodes;
+  for (const Node& node : members.nodes) nodes.insert(node.first);
+  return nodes;
+}
+
+void BarrierModel::forget_break(std::size_t barrier) {
+  breaks_.erase(barrier);
+  over_.insert(barrier);
+}
+
+void BarrierModel::excuse_former_members(std::size_t barrier) {
+  const Config config = this->config(barrier);
+  if (!breaks_.contains(barrier) || config.parties > 0) return;
+  Break& late = breaks_.at(barrier);
+  const std::set<std::uint64_t> members = member_parties(config);
+  std::erase_if(late.parties, [&](std::uint64_t party) { return !members.contains(party); });
+  late.missing = late.parties.size();
+  if (late.missing == 0) forget_break(barrier);
+}
+
+bool BarrierModel::is_late(std::size_t barrier, const Command& command) const {
+  if (!breaks_.contains(barrier)) return false;
+  const Config config = this->config(barrier);
+  const std::uint64_t party = config.of_nodes ? command.at.first : command.session;
+  return breaks_.at(barrier).parties.contains(party) == (config.parties == 0);
+}
+
+// The party gets the same deaths, in a generation of its own.
+std::string BarrierModel::arrive_late(std::size_t barrier, const Command& command) {
+  const Config config = this->config(barrier);
+  Break& late = breaks_.at(barrier);
+  Outcome outcome;
+  outcome.generation = next_generation();
+  outcome.ending = "participant died";
+  outcome.people[command.session] = {command.at, command.request, ""};
+  outcome.told = heading(config, outcome.ending) + " " + std::to_string(command.session) + " at " +
+                 text(command.at) + late.deaths;
+  Fact fact;
+  fact.what = What::outcome;
+  fact.generation = outcome.generation;
+  fact.index = outcomes_.size();
+  outcomes_.push_back(outcome);
+  note(fact);
+  told_.push_back("ended " + by(command) + step_text(outcome.generation, false));
+
+  const std::uint64_t party = config.of_nodes ? command.at.first : command.session;
+  if (config.parties == 0) {
+    late.parties.erase(party);
+  } else {
+    late.parties.insert(party);
+  }
+  late.notified.insert(command.session);
+  if (--late.missing == 0) forget_break(barrier);
+  return "arrived " + by(command) + step_text(outcome.generation, false);
 }
 
 // ---- Requests.
@@ -269,27 +379,25 @@ std::string BarrierModel::create(const Command& command) {
   const std::string wrong = legal(command.parties, command.death);
   if (!wrong.empty()) return refused(command, wrong);
   const auto there = barriers();
+  Fact fact;
+  fact.index = commands_.size() - 1;
   if (there.count(command.name)) {
-    const Config old = config(there.at(command.name));
+    const std::size_t id = there.at(command.name);
+    const Config old = config(id);
     const bool same = old.parties == command.parties && old.of_nodes == command.of_nodes &&
                       old.death == command.death && old.two_steps == command.two_steps;
-    return same ? done(command) : refused(command, "different");
-  }
-  std::set<std::string> lockspaces;
-  std::size_t beside = 0;
-  for (const auto& [other, id] : there) {
-    lockspaces.insert(other.first);
-    if (other.first == lockspace) ++beside;
-  }
-  if (beside == 0 && lockspaces.size() >= limits_.lockspaces) {
-    return refused(command, "too many lockspaces");
-  }
-  if (there.size() >= limits_.barriers || beside >= limits_.barriers_per_lockspace) {
+    const bool idle = open(id, false) == 0 && open(id, true) == 0;
+    const bool only_for_late_parties = idle && old.auto_delete && breaks_.contains(id);
+    if (!only_for_late_parties) return same ? done(command) : refused(command, "different");
+    fact.what = same ? What::renewed : What::deleted;
+    fact.barrier = id;
+    note(fact);
+    if (same) return done(command);
+    breaks_.erase(id);
+  } else if (there.size() >= limits_.barriers) {
     return refused(command, "too many barriers");
   }
-  Fact fact;
   fact.what = What::created;
-  fact.index = commands_.size() - 1;
   note(fact);
   return done(command);
 }
@@ -310,6 +418,7 @@ std::string BarrierModel::change(const Command& command) {
     if (command.attribute == Attribute::parties) {
       const std::string wrong = legal(command.number, config(*id).death);
       if (!wrong.empty()) return refused(command, wrong);
+      breaks_.erase(*id);
     }
   }
   Fact fact;
@@ -362,20 +471,19 @@ std::string BarrierModel::arrive(const Command& command) {
   }
   People with = there;
   with[command.session] = {command.at, command.request, command.value};
-  if (with.size() > limits_.participants) return refused(command, "barrier full");
-  if (config.parties > 0 && counted(config, with) > config.parties) {
+  const bool late = is_late(*id, command);
+  if (!late && with.size() > limits_.participants) return refused(command, "barrier full");
+  if (!late && config.parties > 0 && counted(config, with) > config.parties) {
     return refused(command, "barrier full");
   }
   if (places() + steps > limits_.places) return refused(command, "too many places");
   if (bytes() + command.value.size() > limits_.value_bytes) {
     return refused(command, "too many bytes");
   }
+  if (late) return arrive_late(*id, command);
   Fact fact;
   if (generation == 0) {
-    generation = 1;
-    for (const Fact& old : facts_) {
-      if (old.what == What::opened && !old.leaving) ++generation;
-    }
+    generation = next_generation();
     fact.what = What::opened;
     fact.barrier = *id;
     fact.generation = generation;
@@ -462,6 +570,7 @@ std::string BarrierModel::remove(const Command& command) {
   if (!idle && !command.force) return refused(command, "in use");
   end(*id, true, "deleted");
   end(*id, false, "deleted");
+  breaks_.erase(*id);
   Fact fact;
   fact.what = What::deleted;
   fact.barrier = *id;
@@ -520,6 +629,7 @@ void BarrierModel::change_members(const Command& command) {
   }
   for (const auto& [name, id] : barriers()) {
     if (name.first != lockspace) continue;
+    excuse_former_members(id);
     const Config config = this->config(id);
     const bool breaks = config.death == Death::break_it;
     Fact death;
@@ -594,6 +704,11 @@ void BarrierModel::end_session(const Command& command) {
   for (const auto& [name, id] : barriers()) {
     const Config config = this->config(id);
     const Before& was = before[id];
+    if (breaks_.contains(id)) {
+      breaks_.at(id).notified.erase(command.session);
+      if (breaks_.at(id).notified.empty()) forget_break(id);
+    }
+    excuse_former_members(id);
     Fact death;
     death.what = What::died;
     death.session = command.session;
@@ -626,6 +741,12 @@ void BarrierModel::end_session(const Command& command) {
 
 // ---- How steps end.
 
+std::string BarrierModel::heading(const Config& config, const std::string& ending) const {
+  return ending + " " + config.name.first + "/" + config.name.second + " ring " +
+         std::to_string(commands_.back().ring) + " members " +
+         std::to_string(members(config.name.first).generation) + ":";
+}
+
 // A step that is open and in which somebody is: with this outcome.
 void BarrierModel::end(std::size_t barrier, bool leaving, const std::string& ending) {
   const std::uint64_t generation = open(barrier, leaving);
@@ -636,24 +757,25 @@ void BarrierModel::end(std::size_t barrier, bool leaving, const std::string& end
   outcome.leaving = leaving;
   outcome.ending = ending;
   outcome.people = people(generation, leaving);
-  outcome.told = ending + " " + config.name.first + "/" + config.name.second + " ring " +
-                 std::to_string(commands_.back().ring) + " members " +
-                 std::to_string(members(config.name.first).generation) + ":";
+  outcome.told = heading(config, ending);
   for (const auto& [session, person] : outcome.people) {
     outcome.told += " " + std::to_string(session) + " at " + text(person.at);
     if (ending == "released") outcome.told += " '" + person.value + "'";
     told_.push_back("ended " + text(session, person.request) + step_text(generation, leaving));
   }
+  std::string deaths;
   std::size_t losses = 0;
   for (const Fact& fact : facts_) {
     if (fact.what != What::died || fact.generation != generation || fact.leaving != leaving) {
       continue;
     }
     if (++losses <= 64) {
-      outcome.told += ", lost " + std::to_string(fact.session) + " at " + text(fact.at);
+      deaths += ", lost " + std::to_string(fact.session) + " at " + text(fact.at);
     }
   }
-  outcome.told += " of " + std::to_string(losses);
+  deaths += " of " + std::to_string(losses);
+  outcome.told += deaths;
+  if (!leaving && ending == "participant died") remember_break(barrier, outcome, deaths);
   Fact fact;
   fact.what = What::outcome;
   fact.generation = generation;
@@ -707,7 +829,7 @@ void BarrierModel::settle() {
       }
     }
     const bool idle = open(id, false) == 0 && open(id, true) == 0;
-    if (idle && over_.count(id) && config.auto_delete) {
+    if (idle && over_.count(id) && config.auto_delete && !breaks_.contains(id)) {
       over.what = What::deleted;
       over.barrier = id;
       over.generation = 0;
@@ -726,7 +848,7 @@ std::string BarrierModel::state() const {
            (config.of_nodes ? " nodes" : " sessions") + " death " +
            std::to_string(static_cast<int>(config.death)) + (config.two_steps ? " two" : "") +
            (config.auto_delete ? " auto" : "") + " patience " + std::to_string(config.patience) +
-           "\n";
+           " late " + std::to_string(breaks_.contains(id) ? breaks_.at(id).missing : 0) + "\n";
     for (const bool leaving : {false, true}) {
       const std::uint64_t generation = open(id, leaving);
       if (generation == 0) continue;
@@ -744,8 +866,9 @@ std::string BarrierModel::state() const {
     all += " awaits";
     if (config.of_nodes) {
       for (const Node& node : members.nodes) {
-        const bool here = std::any_of(people.begin(), people.end(),
-                                      [&](const auto& entry) { return entry.second.at == node; });
+        const bool here = std::any_of(people.begin(), people.end(), [&](const auto& entry) {
+          return entry.second.at.first == node.first;
+        });
         if (!here) all += " " + text(node);
       }
     } else {

@@ -1,7 +1,7 @@
 // A slow model of barriers, written from the manual alone: what the barrier table is compared
 // with. It shares no code with the table, and keeps nothing but the list of what has happened; who
 // takes part, who is a member, what is kept and how much room is taken is read from the beginning
-// of that list each time it is asked for.
+// of that list each time it is asked for. Only the breaks with late parties are kept beside it.
 #pragma once
 
 #include <cstddef>
@@ -65,8 +65,6 @@ struct Command {
 
 struct Limits {
   std::size_t barriers = 65'536;
-  std::size_t barriers_per_lockspace = 1024;
-  std::size_t lockspaces = 1024;
   std::size_t participants = 4096;
   std::size_t places = 65'536;
   std::size_t outcomes_per_session = 64;
@@ -88,6 +86,7 @@ class BarrierModel {
     created,       // `index` of the command; the barrier is named by the index of this fact.
     deleted,       // `barrier`
     changed,       // `barrier`, `index` of the command
+    renewed,       // `barrier`, `index` of the command that created it again
     members,       // `index` of the command
     ended,         // `session`
     opened,        // `barrier`, `generation`, `leaving`
@@ -140,6 +139,15 @@ class BarrierModel {
     std::set<Session> sessions;
   };
 
+  // A break that some parties have not heard of. A party is a session or the id of a node.
+  struct Break {
+    std::string deaths;               // As in Outcome::told.
+    std::set<Session> notified;       // Those that are alive.
+    std::set<std::uint64_t> parties;  // The late ones if it is dynamic, and otherwise the others.
+    std::size_t missing = 0;
+    std::size_t room = 0;
+  };
+
   // Read from the facts.
   std::map<Name, std::size_t> barriers() const;
   std::optional<std::size_t> barrier(const Name& name) const;
@@ -155,6 +163,16 @@ class BarrierModel {
   std::size_t load(Session session) const;
   std::size_t counted(const Config& config, const People& people) const;
   bool complete(const Config& config, std::uint64_t generation) const;
+
+  std::uint64_t next_generation() const;
+
+  // Late parties.
+  void remember_break(std::size_t barrier, const Outcome& outcome, const std::string& deaths);
+  std::set<std::uint64_t> member_parties(const Config& config) const;
+  void forget_break(std::size_t barrier);
+  void excuse_former_members(std::size_t barrier);
+  bool is_late(std::size_t barrier, const Command& command) const;
+  std::string arrive_late(std::size_t barrier, const Command& command);
 
   // Commands; each says the answer.
   std::string create(const Command& command);
@@ -172,6 +190,7 @@ class BarrierModel {
   std::string legal(std::uint32_t parties, Death death) const;
   std::optional<std::string> kept_answer(const Command& command, Request arrival) const;
   void note(Fact fact) { facts_.push_back(std::move(fact)); }
+  std::string heading(const Config& config, const std::string& ending) const;
   void end(std::size_t barrier, bool leaving, const std::string& ending);
   void settle();
 
@@ -179,6 +198,7 @@ class BarrierModel {
   std::vector<Command> commands_;
   std::vector<Fact> facts_;
   std::vector<Outcome> outcomes_;
+  std::map<std::size_t, Break> breaks_;  // By barrier.
 
   // Of the command that is executed.
   std::vector<std::string> told_;

@@ -162,7 +162,7 @@ std::string state_of(const barrier::Table& table, const barrier::BarrierView& vi
   all += " death " + std::to_string(static_cast<int>(view.config.on_death));
   if (view.config.two_steps) all += " two";
   if (view.auto_delete) all += " auto";
-  all += " patience " + std::to_string(view.patience) + "\n";
+  all += " patience " + std::to_string(view.patience) + " late " + std::to_string(view.late) + "\n";
   for (const Step step : {Step::enter, Step::leave}) {
     const auto& round = step == Step::enter ? view.entering : view.inside;
     if (!round) continue;
@@ -233,6 +233,7 @@ void count(const barrier::Table& table, std::map<std::string, std::uint64_t>& se
     }
   }
   table.visit({}, static_cast<std::size_t>(-1), [&](const barrier::BarrierView& view) {
+    if (view.late > 0) ++seen["has late parties"];
     if (view.entering && view.inside) ++seen["entering behind inside"];
     if (view.entering && view.entering->replacements > 0) ++seen["waits for a replacement"];
   });
@@ -241,8 +242,6 @@ void count(const barrier::Table& table, std::map<std::string, std::uint64_t>& se
 barrier::Limits limits_of(const Limits& limits) {
   barrier::Limits same;
   same.barriers = limits.barriers;
-  same.barriers_per_lockspace = limits.barriers_per_lockspace;
-  same.lockspaces = limits.lockspaces;
   same.participants = limits.participants;
   same.places = limits.places;
   same.outcomes_per_session = limits.outcomes_per_session;
@@ -306,7 +305,10 @@ std::string state_of(const barrier::Table& table) {
 }
 
 BarrierPair::BarrierPair(const Limits& limits)
-    : limits_(limits_of(limits)), model_(limits), table_(limits_), again_(limits_) {}
+    : limits_(limits_of(limits)), model_(limits), table_(limits_), again_(limits_) {
+  table_.set_shares(true);
+  again_.set_shares(true);
+}
 
 std::string BarrierPair::execute(const Command& command, bool reload) {
   if (reload) {
@@ -333,7 +335,7 @@ std::string BarrierPair::execute(const Command& command, bool reload) {
 std::string BarrierPair::reload() {
   const base::Buffer image = image_of(table_);
   if (image_of(again_) != image) return "the two tables have different images";
-  auto loaded = barrier::Table::deserialize(image, limits_);
+  auto loaded = barrier::Table::deserialize(image, limits_, true);
   if (!loaded) return "an image is refused: " + std::string(to_string(loaded.error()));
   if (loaded->digest() != table_.digest()) return "a table that was loaded has another digest";
   if (state_of(*loaded) != state_of(table_)) return "a table that was loaded is different";

@@ -35,7 +35,6 @@ TEST_CASE("random histories of barriers go as in the model, and meet everything 
                            "refused: unknown arrival",
                            "refused: unknown generation",
                            "refused: too many barriers",
-                           "refused: too many lockspaces",
                            "refused: session full",
                            "refused: too many places",
                            "refused: too many bytes"}) {
@@ -49,6 +48,7 @@ TEST_CASE("long histories of barriers go as in the model") {
     const auto found = run_history(seed, 200, seen);
     REQUIRE_MESSAGE(!found, text(*found));
   }
+  CHECK(seen["has late parties"] > 0);
 }
 
 }  // namespace

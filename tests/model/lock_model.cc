@@ -101,6 +101,7 @@ Outcome Lockspace::convert(const LockCall& call) {
   if ((call.flags & kQuecvt) != 0 && !queue_convertible(lock.granted, call.mode)) {
     return refuse(Status::einval);  // 2.3
   }
+  const bool has_listened = lock.has_blocking_function;
   take_arguments(lock, call);
   lock.requested = call.mode;
   outcome_.lock = lock.id;
@@ -139,6 +140,8 @@ Outcome Lockspace::convert(const LockCall& call) {
     }
     lock.requested = Mode::none;
   }
+  const bool refused = result != Attempt::grantable && lock.requested == Mode::none;
+  if (refused && !has_listened) notify_of_waiting(resource, lock);  // Decision 22.
   return finish();
 }
 

@@ -65,6 +65,10 @@
 // 20. Semaphores are no part of 2. Who holds one of N slots holds EX, and stands beside others who
 //     hold a slot as long as they are not more than the N of any of them. He does not convert, is
 //     no orphan, and neither reads nor writes the value block.
+// 21. A holder of PR or CW is notified of the other mode once, like of any mode. The kernel repeats
+//     that for each request and each scan.
+// 22. A holder that gets its blocking function from a refused conversion is notified of those who
+//     wait, as in decision 19.
 #pragma once
 
 #include <array>

@@ -242,7 +242,7 @@ void Lockspace::notify_of_waiting(const Resource& resource, Lock& holder) {
   if (holder.granted == Mode::pr && somebody_wants_cw) {
     // PR and CW: neither dominates, and what is highest may be a PR that this holder does not
     // block.
-    if (holder.notified >= Mode::ex) return;
+    if (holder.notified >= highest) return;  // Decision 21.
     notify(holder, highest == Mode::pr ? Mode::cw : highest, highest);
   } else if (holder.notified < highest && !compatible(holder.granted, highest)) {
     notify(holder, highest, highest);
@@ -255,10 +255,8 @@ void Lockspace::notify_holders(const std::vector<int>& holders, const Lock& bloc
     if (id == blocked.id) continue;
     Lock& holder = locks_.at(id);
     if (compatible(holder.granted, blocked.requested)) continue;
-    const bool inverted = (holder.granted == Mode::pr && blocked.requested == Mode::cw) ||
-                          (holder.granted == Mode::cw && blocked.requested == Mode::pr);
-    // Only a higher mode is worth another notification; PR and CW until EX was seen.
-    if (holder.notified < (inverted ? Mode::ex : blocked.requested)) {
+    // Only a higher mode is worth another notification. Decision 21.
+    if (holder.notified < blocked.requested) {
       notify(holder, blocked.requested, blocked.requested);
     }
   }

@@ -277,11 +277,11 @@ TEST_CASE("only a higher mode causes another notification, and a grant resets th
   CHECK(told(stage.convert(1, 1, Mode::pw)) == "1=ok/pw 2=ok/cr 3=ok/cr 1!pw");
 }
 
-TEST_CASE("holders of PR and CW are notified of each other's mode until EX was seen") {
+TEST_CASE("holders of PR and CW are notified of each other's mode once") {
   Stage stage;
   stage.ask(1, Mode::pr);
   CHECK(told(stage.ask(2, Mode::cw)) == "1!cw");
-  CHECK(told(stage.ask(3, Mode::cw)) == "1!cw");
+  CHECK(told(stage.ask(3, Mode::cw)) == "");
   CHECK(told(stage.ask(4, Mode::ex)) == "1!ex");
   CHECK(told(stage.ask(5, Mode::cw)) == "");
 }

@@ -29,8 +29,6 @@ Setting setting_of(base::Random& random) {
   if (random.chance(1, 4)) {
     setting.limits.locks = random.between(2, 10);
     setting.limits.resources = random.between(1, 3);
-    setting.limits.lockspaces = random.between(1, 2);
-    setting.limits.locks_per_session = random.between(1, 5);
   }
   return setting;
 }

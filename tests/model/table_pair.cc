@@ -223,6 +223,7 @@ std::string TablePair::end(const Command& command) {
   if (!table_.release_some(session, command.ending, 0, effects) || !effects.empty()) {
     return "something is left of a session that has ended";
   }
+  again_.bound_step(SIZE_MAX);
   while (!again_.release_some(session, command.ending, command.budget, effects)) {
   }
   if (again_.digest() != table_.digest()) return "ended in other pieces, the table differs";
@@ -269,23 +270,10 @@ void TablePair::expect(const Outcome& outcome, LockName asked) {
   }
 }
 
-std::size_t TablePair::locks_of(dlm::SessionId session) const {
-  const auto& locks = lockspace_.locks();
-  return static_cast<std::size_t>(std::count_if(locks.begin(), locks.end(), [&](const auto& it) {
-    return names_.at(it.first).session == session;
-  }));
-}
-
-std::optional<dlm::Status> TablePair::limit_reached(LockName lock, int resource) const {
+std::optional<dlm::Status> TablePair::limit_reached(int resource) const {
   if (lockspace_.locks().size() >= limits_.locks) return dlm::Status::too_many_locks;
-  if (locks_of(lock.session) >= limits_.locks_per_session) return dlm::Status::session_full;
   if (lockspace_.resources().contains(in_model(resource))) return std::nullopt;
   if (lockspace_.resources().size() >= limits_.resources) return dlm::Status::too_many_resources;
-  std::set<std::string> lockspaces;
-  for (const auto& [name, it] : lockspace_.resources()) lockspaces.insert(name.substr(0, 1));
-  if (lockspaces.size() >= limits_.lockspaces && !lockspaces.contains(lockspace_of(resource))) {
-    return dlm::Status::too_many_lockspaces;
-  }
   return std::nullopt;
 }
 
@@ -303,7 +291,7 @@ void TablePair::acquire(const Command& command) {
     expected_[command.lock].push_back(std::string(to_string(dlm::Status::duplicate)));
     return;
   }
-  const auto limit = limit_reached(command.lock, command.resource);
+  const auto limit = limit_reached(command.resource);
   if (outcome.status == Status::ok && !eagain && limit) {
     expected_[command.lock].push_back(std::string(to_string(*limit)));
     return;
@@ -343,14 +331,8 @@ void TablePair::adopt(const Command& command) {
   const Outcome outcome = lockspace_.lock(call);
   if (outcome.status != Status::ok) return expect(outcome, command.lock);
   const Lockspace after = std::exchange(lockspace_, before);
-  std::optional<dlm::Status> status;
   if (find(command.lock) != nullptr) {
-    status = dlm::Status::duplicate;
-  } else if (locks_of(command.lock.session) >= limits_.locks_per_session) {
-    status = dlm::Status::session_full;
-  }
-  if (status) {
-    expected_[command.lock].push_back(std::string(to_string(*status)));
+    expected_[command.lock].push_back(std::string(to_string(dlm::Status::duplicate)));
     return;
   }
   lockspace_ = after;

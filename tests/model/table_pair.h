@@ -120,8 +120,7 @@ class TablePair {
   std::string compare_state() const;
   std::string compare_resource(const std::string& name, const Resource& resource) const;
 
-  std::size_t locks_of(dlm::SessionId session) const;
-  std::optional<dlm::Status> limit_reached(dlm::LockName lock, int resource) const;
+  std::optional<dlm::Status> limit_reached(int resource) const;
   const Lock* find(dlm::LockName name) const;
   LockCall call_of(const Command& command) const;
 

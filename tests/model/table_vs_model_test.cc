@@ -254,10 +254,9 @@ TEST_CASE("random histories go as in the model, and nobody in them waits for eve
   }
   for (const char* what :
        {"deadlock at a grant", "deadlock at a request", "deadlock of conversions", "notified",
-        "granted from a queue", "refused: too many locks", "refused: session full",
-        "refused: too many resources", "refused: too many lockspaces", "refused: would block",
-        "refused: in progress", "refused: bad flags", "refused: duplicate", "ring of 2 steps",
-        "ring of 3 steps", "ring with a semaphore"}) {
+        "granted from a queue", "refused: too many locks", "refused: too many resources",
+        "refused: would block", "refused: in progress", "refused: bad flags", "refused: duplicate",
+        "ring of 2 steps", "ring of 3 steps", "ring with a semaphore"}) {
     CAPTURE(what);
     CHECK(seen[what] > 0);
   }
