@@ -102,7 +102,6 @@ struct OrderedBarriers {
   std::vector<std::pair<base::SessionId, BarrierKey>> acknowledged;  // As the command says.
   std::optional<BarrierKey> timed_out;                               // Likewise.
   bool departures = false;  // Members that are missing from now on have failed.
-  bool tells_late = false;  // From the next command on: the cluster has a format that does.
   std::vector<BarrierHappening> happened;
 
   // After it: what is kept, and for whom; all lockspaces and barriers.

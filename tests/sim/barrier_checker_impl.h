@@ -58,7 +58,6 @@ class BarrierChecker::Impl {
     std::uint64_t losses = 0;
     std::uint64_t replacements = 0;
     std::optional<BarrierEnding> due;  // It has to be broken, now.
-    bool complete_by_format = false;   // The rise of the format alone has made it complete.
 
     void lose(SessionId session, const Processor& at);
     bool has_left(SessionId session) const;
@@ -108,7 +107,6 @@ class BarrierChecker::Impl {
     std::set<std::pair<SessionId, RequestId>> taken;  // Requests that had their effect.
     std::set<std::pair<SessionId, BarrierKey>> owed;
     std::map<base::Token, base::Token> rights;  // The last and the first token of each right.
-    std::optional<bool> tells_late;             // Known from the first command on.
 
     // The next cold start saves these times, because a paused node may still apply a time-out.
     std::map<BarrierKey, TrueTime> opened;

@@ -134,7 +134,6 @@ class Scene {
   void order(OrderedBarriers command, const Processor& sender = kP1, const RingId& ring = kRing) {
     command.owed = owed;
     command.members = members;
-    command.tells_late = tells_late;
     if (there) command.barriers.emplace_back(kName, config_);
     Applied applied;
     applied.at = now;
@@ -190,7 +189,6 @@ class Scene {
   BarrierChecker checker;
   TrueTime now = ms(0);
   bool there = false;
-  bool tells_late = false;
   std::vector<std::pair<SessionId, BarrierKey>> owed;
   std::vector<BarrierMembers> members;
 
@@ -576,9 +574,8 @@ TEST_CASE("DTH: who comes late to what a death broke is told, once, and nobody e
     outcome.losses = 1;
     return outcome;
   };
-  const auto violated = [&](bool tells_late, const auto& then) {
+  const auto violated = [&](const auto& then) {
     Scene scene(fixed(3));
-    scene.tells_late = tells_late;
     scene.arrives_first(kA, 1, 7);
     scene.arrives(kB, 1);
     scene.order(scene.ends(Scene::death(kB), broken(kA, 7), {1}), kP2);
@@ -593,21 +590,19 @@ TEST_CASE("DTH: who comes late to what a death broke is told, once, and nobody e
     };
   };
   const auto waits = [](Scene& scene) { scene.arrives_first(kC, 1, 8); };
-  CHECK(violated(true, is_told(kC, 1, 8)) == "");
-  CHECK(violated(true, is_told(kC, 1, 7)).find("NER") != std::string::npos);
-  CHECK(violated(true, [&](Scene& scene) {
+  CHECK(violated(is_told(kC, 1, 8)) == "");
+  CHECK(violated(is_told(kC, 1, 7)).find("NER") != std::string::npos);
+  CHECK(violated([&](Scene& scene) {
           scene.checker.began_empty(2);  // No client has seen the number 7, so it may come again.
           is_told(kC, 1, 7)(scene);
         }) == "");
-  CHECK(violated(true, waits).find("DTH") != std::string::npos);
-  CHECK(violated(true, is_told(kA, 2, 8)).find("ONE") != std::string::npos);
-  CHECK(violated(false, waits) == "");
-  CHECK(violated(false, is_told(kC, 1, 8)).find("ONE") != std::string::npos);
-  CHECK(violated(true, [&](Scene& scene) {
+  CHECK(violated(waits).find("DTH") != std::string::npos);
+  CHECK(violated(is_told(kA, 2, 8)).find("ONE") != std::string::npos);
+  CHECK(violated([&](Scene& scene) {
           is_told(kC, 1, 8)(scene);
           scene.arrives_first(kC, 2, 9);
         }) == "");
-  CHECK(violated(true, [&](Scene& scene) {
+  CHECK(violated([&](Scene& scene) {
           scene.owed.clear();
           scene.order(Scene::death(kA));
           waits(scene);

@@ -50,7 +50,6 @@ void BarrierChecker::Impl::ordered(const Applied& applied) {
   const bool late = at != tables_.end();
   const OrderedBarriers& barriers = *applied.barriers;
   Command command{applied, barriers, std::prev(at)->second, late, {}, {}, {}, {}};
-  if (!command.table.tells_late) command.table.tells_late = barriers.tells_late;
   check_tokens(command);
   if (barriers.departures) change_members(command);
   for (const BarrierHappening& happening : barriers.happened) {
@@ -60,12 +59,6 @@ void BarrierChecker::Impl::ordered(const Applied& applied) {
   check_due(command);
   check_patience(command);
   check_views(command);
-  if (std::exchange(command.table.tells_late, barriers.tells_late) == barriers.tells_late) return;
-  // The table looks at a barrier when something happens to it, and a new format is no such event.
-  for (auto& [name, barrier] : command.table.barriers) {
-    if (!barrier.entering) continue;
-    barrier.entering->complete_by_format = complete(command.table, name, barrier);
-  }
 }
 
 // Generations lie in the order of the tokens.
@@ -237,7 +230,6 @@ void BarrierChecker::Impl::take_arrival(Command& command, Barrier& barrier,
     barrier.entering = Round{};
     command.opening = asked.name;
   }
-  barrier.entering->complete_by_format = false;
   const bool twice = !barrier.entering->participants.emplace(session, one).second;
   if (twice || inside()) {
     wrong(command, "EXO",
@@ -355,7 +347,7 @@ void BarrierChecker::Impl::end_step(Command& command, const StepEnded& ended,
   }
   barrier.over = true;
   const bool died = enters && ending == BarrierEnding::participant_died;
-  if (died && *command.table.tells_late) remember(command.table, name, barrier, round);
+  if (died) remember(command.table, name, barrier, round);
 }
 
 // How it ended. What is kept of it is that.
@@ -541,8 +533,7 @@ void BarrierChecker::Impl::check_due(Command& command) {
       wrong(command, "NLB", "all have left " + text(name) + ", and wait");
     }
     const bool may_release = barrier.entering && !barrier.inside;
-    if (may_release && !barrier.entering->complete_by_format &&
-        complete(command.table, name, barrier)) {
+    if (may_release && complete(command.table, name, barrier)) {
       wrong(command, "NLB", "all have arrived at " + text(name) + ", and wait");
     }
     if (barrier.entering && barrier.entering->generation == BarrierGeneration{}) {

@@ -47,7 +47,6 @@ bool BarrierChecker::Impl::complete(const Table& table, const BarrierName& name,
   if (barrier.of_nodes()) {
     const auto& nodes = members->second.nodes;
     return std::all_of(nodes.begin(), nodes.end(), [&](const Processor& node) {
-      if (!table.tells_late.value_or(false)) return round.someone_at(node);
       const auto of_node = [&](const auto& one) { return one.second.at.node == node.node; };
       return std::any_of(round.participants.begin(), round.participants.end(), of_node);
     });

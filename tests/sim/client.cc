@@ -16,19 +16,8 @@ liblock::ClientConfig client_config(base::Random& random, const Traffic& traffic
   for (auto& byte : config.instance) byte = static_cast<std::byte>(random.below(256));
   config.command = "simulated";
   config.borrows = random.chance(2, 3);
-  // Some act as the library of version 0.3.0, which knows no margin.
-  if (random.chance(traffic.old_libraries ? 4 : 1, 6))
-    config.version = base::feature::client_margin.version - 1;
-  if (traffic.retention && random.chance(1, 5))
-    config.version = base::feature::retention.version - 1;
-  if (traffic.only_current) config.version = base::kNewestProtocolVersion;
-  if (lease.length > Duration(0)) {
-    config.version = lease.old_protocol && !traffic.only_current
-                         ? base::feature::session_leases.version - 1
-                         : base::kNewestProtocolVersion;
-    config.lease = {lease.length, lease.or_less};
-  }
-  if (traffic.gateways && config.version == base::kNewestProtocolVersion && random.chance(1, 2)) {
+  if (lease.length > Duration(0)) config.lease = {lease.length, lease.or_less};
+  if (traffic.gateways && random.chance(1, 2)) {
     config.caller = "simulated";
     config.borrows = false;
   }
@@ -295,11 +284,10 @@ void Client::on_session(Duration now) {
 void Client::ask(Duration now, base::RequestId id) {
   if (!session_) return;
   const Request& request = requests_.at(id);
-  checker_.client_asks(
-      now, name_of(id),
-      {request.resource, request.mode, request.flags, dlm::Owner{request.owner}, request.first,
-       request.parts, request.slots, lockspace_of(request.resource), request.range,
-       request.recovery, request.adopts, is_gateway() ? "" : host, is_current()});
+  checker_.client_asks(now, name_of(id),
+                       {request.resource, request.mode, request.flags, dlm::Owner{request.owner},
+                        request.first, request.parts, request.slots, lockspace_of(request.resource),
+                        request.range, request.recovery, request.adopts, is_gateway() ? "" : host});
 }
 
 void Client::wind_down() {

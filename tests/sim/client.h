@@ -95,10 +95,8 @@ class Client {
   bool outlives_socket() const { return is_gateway() || forwarded_; }
   std::uint32_t pid() const { return forwarded_ ? 2 : 1; }
   bool is_gateway() const { return !wire_.config().caller.empty(); }
-  bool is_old() const { return wire_.config().version < base::feature::client_margin.version; }
-  bool is_current() const { return wire_.config().version == base::kNewestProtocolVersion; }
   AskedLease asked_lease() const {
-    return {wire_.config().lease.length, wire_.config().lease.or_less, !is_current()};
+    return {wire_.config().lease.length, wire_.config().lease.or_less};
   }
 
   // The script's next step, due at next_act().
@@ -272,7 +270,6 @@ class Client {
   void probe(Duration now);
 
   // client_ranges.cc
-  bool uses_ranges() const { return traffic_.ranges && is_current(); }
   base::Range draw_range();
   void begin_ranged(Duration now);
   void begin_several_ranges(Duration now);
@@ -317,8 +314,7 @@ class Client {
   const Traffic traffic_;
   const std::uint64_t number_;
   liblock::ClientMachine wire_;
-  const bool forwarded_ =
-      traffic_.gateways && !is_gateway() && is_current() && random_.chance(1, 2);
+  const bool forwarded_ = traffic_.gateways && !is_gateway() && random_.chance(1, 2);
   std::optional<BarrierScript> barriers_;
   std::optional<base::SessionId> session_;
   std::map<base::RequestId, Request> requests_;

@@ -211,7 +211,7 @@ void Client::release(Duration now, base::RequestId id) {
     }
   }
   // The program abandons its work, which may be half done.
-  if (traffic_.abandons && is_current() && !winding_down_ && random_.chance(1, 8))
+  if (traffic_.abandons && !winding_down_ && random_.chance(1, 8))
     flags |= random_.chance(1, 3) && !traffic_.only_aborts ? lost : aborted;
   if (flags == 0 && wire_.give_back_lent(clock_now(now), id)) {
     checker_.client_releases(now, name_of(id), flags, value);
@@ -232,7 +232,7 @@ void Client::release(Duration now, base::RequestId id) {
 void Client::begin(Duration now) {
   if (traffic_.writers && hoard == 0 && random_.chance(1, traffic_.own ? 16 : 4))
     return write_to_hoard(now);
-  if (uses_ranges() && random_.chance(1, traffic_.own ? 4 : 2)) return begin_ranged(now);
+  if (traffic_.ranges && random_.chance(1, traffic_.own ? 4 : 2)) return begin_ranged(now);
   Request request;
   if (traffic_.own && random_.chance(4, 5)) {
     request.resource = "of " + std::to_string(machine_);
@@ -420,7 +420,7 @@ void Client::go_on(Duration now) {
   if (request.resource == kSemaphore) {
     request.mode = dlm::Mode::ex;
     request.slots = 2;
-  } else if (uses_ranges()) {
+  } else if (traffic_.ranges) {
     request.range = draw_range();
   }
   transaction_->todo.pop_back();

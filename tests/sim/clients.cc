@@ -29,7 +29,7 @@ std::unique_ptr<Client> World::new_client(std::size_t index) {
                                          lies ? liars_checker_ : lock_checker_,
                                          lies ? liars_resources_ : resources_, traffic,
                                          ++clients_made_, lies ? AskedLease{} : draw_lease(index));
-  if (lies && (client->is_old() || !client->wire().config().borrows)) return new_client(index);
+  if (lies && !client->wire().config().borrows) return new_client(index);
   client->lies = lies;
   client->time_in_call = [this, index] { return read_time_in_call(index); };
   if (index == 0) client->hoard = options_.many_holders;

@@ -1,5 +1,5 @@
-// The disk of a simulated machine, as far as the record is concerned: both of its files, and writes
-// that a power failure cuts short.
+// The disk of a simulated machine, as far as the record is concerned: its file, and writes that
+// a power failure cuts short.
 #pragma once
 
 #include <cstddef>
@@ -27,9 +27,8 @@ class Disk {
  private:
   void put(const lockd::Record& record, std::size_t of_thousand);
 
-  base::Buffer first_;                          // While the cluster uses the first format.
-  base::Buffer second_;                         // From the second one on.
-  mutable std::optional<lockd::Record> found_;  // In them, since the last write.
+  base::Buffer file_;
+  mutable std::optional<lockd::Record> found_;  // In it, since the last write.
 };
 
 // What all simulated machines have in common.

@@ -53,7 +53,7 @@ struct FaultPlan {
   // The nodes that may have to keep the promise ask for a lock this often, the others seldom.
   Duration probe_every = std::chrono::milliseconds(25);
   bool large_requests = false;    // Now and then a request fills a datagram.
-  bool heartbeats = true;         // Without them the ring behaves as before cluster format 7.
+  bool heartbeats = true;         // The storm profile and embedded members have none.
   Duration delay{};               // Between any two nodes; zero for a local network.
   bool only_probes = false;       // No other clients run.
   std::optional<Duration> lease;  // It replaces the default.

@@ -173,8 +173,7 @@ void World::resume_client(std::size_t client) {
 void World::fail_client(std::size_t index) {
   Client& client = *clients_[index];
   if (client.paused || !client.connection || !client.wire().open()) return;
-  // An old library would hang up within the margin (docs/internals/safety.md, "Old libraries").
-  if (options_.nonsense && !client.is_old() && random_.chance(1, 2)) {
+  if (options_.nonsense && random_.chance(1, 2)) {
     coverage_.add("fault.client_nonsense");
     base::Buffer frame;
     base::ByteWriter(frame).bytes32(base::bytes_of("no message of ours"));

@@ -21,7 +21,7 @@ bool is_foreign(const lockd::Record& record) {
 }
 
 // The only disk that knew of the founding is lost, and the file of this machine is wrong. Files
-// have to be equal until a cluster is founded [safety rule 46].
+// have to be equal until a cluster is founded [safety rule 27].
 bool World::has_to_found_again(std::size_t node) const {
   const auto knows_cluster = [](const auto& machine) {
     const auto& record = machine->disk().record();
@@ -29,17 +29,6 @@ bool World::has_to_found_again(std::size_t node) const {
   };
   return options_.wrong_files && std::ranges::none_of(machines_, knows_cluster) &&
          !machines_[node]->lists(all_listed(options_));
-}
-
-// The only disk that knew of the first epoch can be lost. A node that was set up to join then has
-// to be set up as a founder.
-bool World::waits_for_lost_cluster(std::size_t node) const {
-  const auto knows_nothing = [](const auto& machine) {
-    const auto& record = machine->disk().record();
-    return record && record->set == nullptr && record->last_active.number == 0;
-  };
-  return options_.updates && std::ranges::all_of(machines_, knows_nothing) &&
-         machines_[node]->disk().record()->role == lockd::RecordRole::amnesiac;
 }
 
 // While the machine is down. The list stays as it is when everything has healed.

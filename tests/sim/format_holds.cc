@@ -19,7 +19,7 @@ bool World::undo_or_confirm_update() {
     return false;
   }
   coverage_.add(is_updated ? "hold.complete_update_undone" : "hold.partial_update_undone");
-  machine.install_for_next_start(options_.last_format());
+  machine.install_for_next_start(lockd::kOldestFormat);
   stop(node);
   return true;
 }
@@ -42,8 +42,8 @@ bool World::confirm_update_on_one_node() {
 
 void World::check_format_hold() {
   if (!std::ranges::all_of(machines_, &Machine::holds_format)) return;
-  const auto is_new = [this](const lockd::MemberSetPtr& set) {
-    return set != nullptr && set->format > options_.last_format();
+  const auto is_new = [](const lockd::MemberSetPtr& set) {
+    return set != nullptr && set->format > lockd::kOldestFormat;
   };
   const auto tries_new = [&](const lockd::Attempt& attempt) {
     return attempt.basis != nullptr && is_new(attempt.basis->set);

@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 
 #include "tests/sim/group_promise_checker.h"
-#include "tests/sim/group_state_checker.h"
 
 namespace sim {
 namespace {
@@ -19,7 +18,6 @@ struct TwoMembers : ProgramHost {
   GroupStream& enter(std::uint32_t program) {
     GroupStream& stream = streams.open(program, 1, base::MemberRole::joiner);
     stream.peer.id = {{base::NodeId{program + 1}, {}}, 1};
-    states.start(program);
     return stream;
   }
 
@@ -45,7 +43,6 @@ struct TwoMembers : ProgramHost {
       }
       const group::StreamEvent event = std::make_shared<const group::View>(view);
       streams.received(*member, event);
-      states.observe(*member, event);
     }
   }
 
@@ -61,13 +58,8 @@ struct TwoMembers : ProgramHost {
                      group::Message{sent.sender->peer.id, false, true, false, false, sent.payload});
   }
 
-  void present(const GroupStream& to) {
-    states.on_view(to.program, *to.views.back(), *to.views.back());
-  }
-
   std::string verdict() {
     streams.finish({});
-    states.finish();
     return run.violation ? run.violation->property : "";
   }
 
@@ -84,7 +76,6 @@ struct TwoMembers : ProgramHost {
   Coverage coverage;
   GroupRun run{options, *this, coverage};
   GroupStreamChecker streams{run};
-  GroupStateChecker states{run, streams};
   GroupStream& a = enter(0);
   GroupStream& b = enter(1);
 };
@@ -136,33 +127,6 @@ TEST_CASE_FIXTURE(TwoMembers, "even marked messages have one order") {
   CHECK(verdict().empty());
   deliver_marked(b, first);
   CHECK(verdict() == "group ORDER");
-}
-
-TEST_CASE_FIXTURE(TwoMembers,
-                  "a confirmed write may be lost only to a later quorum without its holder") {
-  install(4, {&a}, 0);
-  present(a);
-  const MessageIndex write = send(a);
-  states.apply(a.program, write, false);
-  states.confirmed(write, *a.views.back());
-  std::string expected;
-  SUBCASE("the holder is absent") {
-    install(5, {&b}, 0);
-  }
-  SUBCASE("the holder is present") {
-    install(5, {&a, &b}, 1);
-    expected = "group LOSS";
-  }
-  present(b);
-  states.apply(b.program, send(b), false);
-  install(6, {&a, &b}, 1);
-  const SaveIndex save = states.begin_save(b.program, 0);
-  states.complete_save(save);
-  states.superseded(a.program);
-  states.begin_load(a.program);
-  states.complete_load(a.program, states.image(save));
-  present(a);
-  CHECK(verdict() == expected);
 }
 
 }  // namespace

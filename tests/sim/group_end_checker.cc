@@ -78,10 +78,10 @@ void GroupEndChecker::disconnected(const group::ConnectionEnd* end) {
   was_disconnected_ = true;
   if (end == nullptr) return;
   if (end->why == Why::silent) run_.count("daemon_hangs");
-  const bool may_lack_format = run_.options.change_every > Duration(0) || run_.options.disk_loss;
+  const bool may_lack_set = run_.options.change_every > Duration(0) || run_.options.disk_loss;
   const bool is_possible =
       end->why == Why::too_old
-          ? may_lack_format
+          ? may_lack_set
           : end->may_retry() && end->why != Why::too_many && !run_.options.faultless;
   if (!is_possible)
     run_.report("END", program_, "lost its connection without cause: " + end->advice);

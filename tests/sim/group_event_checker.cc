@@ -110,7 +110,7 @@ void GroupEventChecker::advance_to(std::size_t position, bool is_marked) {
 
 bool GroupEventChecker::may_lack_grant(std::size_t position) const {
   const GroupStream::Entry& entry = stream_->entries[position];
-  if (!entry.view->uses_grants || stream_->peer.role == base::MemberRole::stateless) return false;
+  if (stream_->peer.role == base::MemberRole::stateless) return false;
   const bool is_safe = entry.kind == Kind::multicast && streams_.message(entry.message).safe;
   const GroupStream::Grant* grant = stream_->grant_of(entry.key_view);
   if (is_safe && entry.view->quorate && (grant == nullptr || grant->position > position))

@@ -31,9 +31,6 @@ class GroupEventChecker {
   const GroupStream& stream() const { return *stream_; }
   std::size_t position() const { return next_ - 1; }
 
-  // Returns the daemon's version of the program's last view.
-  const group::View& original_view() const { return *stream_->entries[next_ - 1].view; }
-
  private:
   using Kind = GroupStream::Entry::Kind;
 

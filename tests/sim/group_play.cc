@@ -27,7 +27,7 @@ class GroupPlay::Impl {
 
   GroupRun run;
   GroupStreamChecker streams{run};
-  GroupStateChecker states{run, streams};
+  GroupStateChecker states{run};
   GroupPromiseChecker promise{run, streams};
   std::vector<std::unique_ptr<GroupProcess>> processes;  // Timers still refer to the dead ones.
   bool is_winding_down = false;
@@ -63,7 +63,6 @@ class GroupPlay::Impl {
   const std::uint64_t aim_one_in_ = 1 + random_.below(6);
   const bool gives_up_ = random_.chance(1, 4);
   const bool has_stored_states_ = random_.chance(1, 2);
-  const std::uint64_t old_one_in_ = 2 + random_.below(12);
 
   CopyRecord record_;
   Duration final_write_at_{};
@@ -73,10 +72,6 @@ GroupPlay::Impl::Impl(const RunOptions& options, ProgramHost& host, Coverage& co
     : run{options, host, coverage, traces} {
   if (random_.chance(1, 3))
     run.ranking = random_.chance(1, 2) ? Ranking::constant : Ranking::arbitrary;
-  const std::uint64_t percentile = is_varied_ ? random_.below(100) : 0;
-  run.libraries = percentile < 70   ? Libraries::current
-                  : percentile < 85 ? Libraries::old
-                                    : Libraries::mixed;
   const int timeout_max = !is_varied_ ? 400 : random_.chance(1, 3) ? 3000 : 1000;
   run.timeout = random_.between(milliseconds(400), milliseconds(timeout_max));
   run.state_bytes_max = random_.chance(is_varied_ ? 1 : 3, 4) ? 300 : 4000;
@@ -84,8 +79,7 @@ GroupPlay::Impl::Impl(const RunOptions& options, ProgramHost& host, Coverage& co
   if (!options.faultless) run.troubled_until = options.faulty_time;
   host.trace("group", 0,
              "timeout_ms=" + std::to_string(run.timeout.count() / 1'000'000) +
-                 " ranking=" + std::to_string(base::value(run.ranking)) +
-                 " libraries=" + std::to_string(base::value(run.libraries)));
+                 " ranking=" + std::to_string(base::value(run.ranking)));
   repeat(random_.between(milliseconds(30), milliseconds(250)), &Impl::start_program);
   if (options.has_churn) {
     if (random_.chance(1, 2)) start_member(draw_place(), {.rejoins = true, .timeout = run.timeout});
@@ -152,15 +146,13 @@ void GroupPlay::Impl::start_program() {
 }
 
 void GroupPlay::Impl::start_member(std::size_t place, group::MemberConfig config) {
-  const bool is_old = run.libraries == Libraries::old ||
-                      (run.libraries == Libraries::mixed && random_.chance(1, old_one_in_));
-  if (!is_old && config.has_state) {
+  if (config.has_state) {
     config.is_stored = config.has_rank && has_stored_states_ && random_.chance(1, 2);
     if (gives_up_ && random_.chance(2, 3))
       config.give_up_after = random_.between(milliseconds(50), 2 * run.timeout);
   }
-  processes.push_back(std::make_unique<GroupProgram>(context_, processes.size(), place,
-                                                     random_.fork(), config, is_old));
+  processes.push_back(
+      std::make_unique<GroupProgram>(context_, processes.size(), place, random_.fork(), config));
 }
 
 void GroupPlay::Impl::send() {
@@ -280,7 +272,7 @@ std::optional<std::pair<ProgramIndex, const char*>> GroupPlay::Impl::unrest() co
   }
   const GroupStream* first = nullptr;
   for (const GroupStream* member : members) {
-    if (member->views.empty()) continue;  // It is an old program.
+    if (member->views.empty()) continue;  // It is a raw program.
     if (first == nullptr) first = member;
     const group::View& view = *member->views.back();
     const auto is_listed = [&](const GroupStream* one) {
@@ -368,7 +360,6 @@ void GroupPlay::finish(bool is_settled) {
     if (is_settled && !unrest && process->is_alive()) resting.insert(process->stream());
   }
   impl_->streams.finish(resting);
-  impl_->states.finish();
   impl_->promise.finish(is_settled);
   if (is_settled && unrest) impl_->run.report("LIVE", unrest->first, unrest->second);
 }

@@ -10,17 +10,16 @@ namespace sim {
 using std::chrono::milliseconds;
 
 GroupProgram::GroupProgram(const GroupContext& context, ProgramIndex index, std::size_t place,
-                           base::Random random, const group::MemberConfig& config, bool is_old)
+                           base::Random random, const group::MemberConfig& config)
     : GroupProcess(context, index, place, random),
       config_(config),
       pace_(random_.chance(1, 2) ? Duration(0) : random_.between(Duration(0), milliseconds(10))),
       events_(run_, context.streams, context.states, index),
       ends_(run_, context.streams, context.states, context.promise, index, config) {
-  if (!is_old) copy_.emplace().rejoins = config.rejoins;
+  copy_.rejoins = config.rejoins;
   if (!config.has_state) return;
   const std::uint64_t number = random_.below(UINT32_MAX) * kCopyNumberBase + index + 1;
-  if (copy_) copy_->number = number;
-  run_.has_old_state |= is_old;
+  copy_.number = number;
   context.states.start(index, config.is_stored);
   context.promise.start(index, number, config);
 }
@@ -58,9 +57,8 @@ void GroupProgram::drive() {
 
 // All members have the process id 1, as they would in containers.
 void GroupProgram::open_connection() {
-  if (copy_) ++copy_->connection;
+  ++copy_.connection;
   if (!connect(1, member_.role())) return disconnect(nullptr);
-  stream_->has_copy_id = copy_.has_value();
   excuse_silence(run_.now());
   connection_.emplace(Instant{clock(), clock()}, group::ConnectionConfig{{},
                                                                          "simulated",
@@ -145,7 +143,6 @@ void GroupProgram::pass_on(group::StreamEvent event) {
 
 void GroupProgram::mark_moment(const group::Outgoing& message) {
   const group::Control control = *group::decode_control(message.payload);
-  if (std::holds_alternative<group::Offer>(control)) context_.reached(*this, "group_offer");
   if (std::holds_alternative<group::Retry>(control)) context_.reached(*this, "group_retry");
   if (const auto* bid = std::get_if<group::Bid>(&control)) {
     context_.promise.bids(index(), *bid);

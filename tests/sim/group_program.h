@@ -14,7 +14,7 @@ namespace sim {
 class GroupProgram : public GroupProcess {
  public:
   GroupProgram(const GroupContext& context, ProgramIndex index, std::size_t place,
-               base::Random random, const group::MemberConfig& config, bool is_old);
+               base::Random random, const group::MemberConfig& config);
 
   bool has_state() const override { return config_.has_state; }
   bool rejoins() const override { return config_.rejoins; }
@@ -73,7 +73,7 @@ class GroupProgram : public GroupProcess {
   const bool takes_snapshots_ = random_.chance(1, 2);
   const bool reads_to_end_ = random_.chance(3, 4);
 
-  std::optional<base::CopyId> copy_;  // An old library has none.
+  base::CopyId copy_;
   group::Member member_{config_};
   std::optional<group::Connection> connection_;
   GroupEventChecker events_;

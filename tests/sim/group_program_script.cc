@@ -92,7 +92,7 @@ void GroupProgram::handle(const group::Event& event) {
   if (const auto* view = std::get_if<group::ViewPtr>(&event)) {
     view_ = *view;
     if (!config_.has_state) return;
-    states.on_view(index(), *view_, events_.original_view());
+    states.on_view(index(), *view_);
     context_.promise.on_view(events_.stream(), events_.position(), *view_,
                              states.writes_of(index()));
   } else if (const auto* save = std::get_if<group::Save>(&event)) {
@@ -125,7 +125,7 @@ void GroupProgram::on_message(const group::Message& message) {
   if (!config_.has_state)
     return context_.promise.on_confirmed(events_.stream(), events_.position(), {});
   confirmed_last_ = applied;
-  context_.states.confirmed(applied, *view_);
+  context_.states.confirmed(applied);
   context_.promise.on_confirmed(events_.stream(), events_.position(),
                                 context_.states.writes_of(index()));
 }

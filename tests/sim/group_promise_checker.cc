@@ -35,12 +35,6 @@ void GroupPromiseChecker::applied(const OrderedCopies& command) {
       keeper.removed_in = command.epoch;
     }
   }
-  if (command.cause == OrderedCopies::Cause::old_library) {
-    if (!run_.has_old_state) run_.report("PROOF", 0, "lost its record without an old library");
-    run_.count("record_dropped");
-    unprotected_up_to_ = grants_.size();
-    return;
-  }
   for (const std::uint64_t copy : command.ends) on_end(copy, command);
   if (command.claim == record.view && !record.entries.empty() &&
       numbers_.try_emplace({record.view, record.generation}, grants_.size() + 1).second)
@@ -89,8 +83,6 @@ void GroupPromiseChecker::on_end(std::uint64_t copy, const OrderedCopies& comman
         run_.report("PROOF", *program, "was given up, although no node has been removed");
       run_.count("entry.node_removed");
       break;
-    case OrderedCopies::Cause::old_library:
-      break;
   }
   if (!command.record.lists(copy)) keeper.excused_up_to = grants_.size();
 }
@@ -116,10 +108,6 @@ bool GroupPromiseChecker::has_missed_copy(const group::View& view, Duration sinc
 void GroupPromiseChecker::observe(const GroupStream& stream, const group::StreamEvent& event) {
   Listener& listener = listeners_[&stream];
   if (const auto* view = std::get_if<group::ViewPtr>(&event)) {
-    if (!(*view)->uses_grants) {
-      unprotected_up_to_ = grants_.size();
-      listener.heard.clear();
-    }
     if ((*view)->cause == group::ViewCause::ring && !has_one_side(**view)) listener.heard.clear();
   } else if (const auto* verdict = std::get_if<group::GrantVerdict>(&event)) {
     if (verdict->outcome == group::GrantVerdict::Outcome::refused) on_refusal(stream, *verdict);
@@ -194,8 +182,7 @@ void GroupPromiseChecker::on_refusal(const GroupStream& stream,
                 "was refused at " + view_name(verdict.view) + what + verdict.advice);
   };
   if (claim.has_heard_all && grants_.empty()) report(", although all had answered: ");
-  if (claim.stayed_with <=
-      std::max({before_cold_start_, unprotected_up_to_, keepers_.at(stream.program).excused_up_to}))
+  if (claim.stayed_with <= std::max(before_cold_start_, keepers_.at(stream.program).excused_up_to))
     return;
   for (GrantNumber later = claim.stayed_with + 1; later <= grants_.size(); ++later) {
     if (!grants_[later - 1].members.contains(stream.peer.id)) return;
@@ -220,7 +207,7 @@ GroupPromiseChecker::GrantNumber GroupPromiseChecker::number_of(
 }
 
 bool GroupPromiseChecker::keeps(const Keeper& keeper) const {
-  return !keeper.has_ended && keeper.grant > std::max(keeper.excused_up_to, unprotected_up_to_);
+  return !keeper.has_ended && keeper.grant > keeper.excused_up_to;
 }
 
 // A state that follows this stream has the writes in `state` once it has the entry at `position`.
@@ -275,7 +262,7 @@ void GroupPromiseChecker::check_load(ProgramIndex program, const group::View& vi
   std::erase_if(keeper.writes, [&](MessageIndex write) {
     if (loaded.contains(write)) return false;
     if (keeps(keeper)) absences_.push_back({"LOSS", program, write, overruled_, "kept" + at});
-    if (!view.may_have_lost && keeper.grant > unprotected_up_to_)
+    if (!view.may_have_lost && keeper.grant > 0)
       absences_.push_back({"SILENT", program, write, std::nullopt, "had" + at});
     return true;
   });
@@ -310,7 +297,6 @@ void GroupPromiseChecker::on_confirmed(const GroupStream& stream, std::size_t po
     return;
   }
   write.is_confirmed = true;
-  if (!entry.view->uses_grants) return;
   const GrantNumber grant = grant_for_message(stream, position);
   if (grant == 0)
     return run_.report("GRANT", stream.program,
@@ -336,7 +322,7 @@ void GroupPromiseChecker::check_continuation(ProgramIndex program, GrantNumber g
                              std::to_string(grants_[grant - 1].generation) + ", as program " +
                              std::to_string(other + 1) + " keeps it"});
   }
-  continuations_.push_back({program, grant, unprotected_up_to_, std::move(held), keeper.warned_at});
+  continuations_.push_back({program, grant, std::move(held), keeper.warned_at});
 }
 
 // ---- The whole run ----
@@ -374,7 +360,7 @@ void GroupPromiseChecker::finish(bool is_settled) {
   }
   for (const Continuation& from : continuations_) {
     for (const auto& [index, write] : writes_) {
-      if (write.confirmed_under <= from.unprotected_up_to || write.confirmed_under >= from.grant ||
+      if (write.confirmed_under == 0 || write.confirmed_under >= from.grant ||
           from.state.contains(index))
         continue;
       if (from.warned_at < streams_.message(index).sent_at)

@@ -1,7 +1,6 @@
 // Checks the promise of groups.md about confirmed writes. A program keeps the writes in its
 // state when it handles a confirmed message, or an unmarked view that has a grant. It ceases to be
-// their keeper if it ends, is given up, has a load break off or misses the window of a cold start,
-// and if any view follows the rules of version 0.10.0.
+// their keeper if it ends, is given up, has a load break off or misses the window of a cold start.
 //
 //   GRANT   Nothing is confirmed without a grant that the table has made.
 //   LOSS    No granted state lacks a confirmed write that has a keeper, and no keeper loads a state
@@ -87,7 +86,7 @@ class GroupPromiseChecker {
   };
   struct Write {
     bool is_confirmed = false;
-    GrantNumber confirmed_under = 0;               // It is 0 under the rules of version 0.10.0.
+    GrantNumber confirmed_under = 0;
     std::optional<group::StatePosition> position;  // The write was first kept here.
   };
   struct ColdStart {
@@ -106,7 +105,6 @@ class GroupPromiseChecker {
   struct Continuation {
     ProgramIndex program = 0;
     GrantNumber grant = 0;
-    GrantNumber unprotected_up_to = 0;
     std::set<MessageIndex> state;
     std::optional<Duration> warned_at;
   };
@@ -148,7 +146,6 @@ class GroupPromiseChecker {
   // These epochs have a successor, so only a minority can still apply their commands.
   std::set<std::uint64_t> succeeded_epochs_;
   GrantNumber before_cold_start_ = 0;
-  GrantNumber unprotected_up_to_ = 0;
   std::optional<group::StatePosition> overruled_;  // This is the highest that a rank has beaten.
   std::set<std::uint64_t> given_up_;
   bool has_member_given_up_ = false;

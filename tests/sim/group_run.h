@@ -28,9 +28,6 @@ inline constexpr std::uint64_t kCopyNumberBase = 10'000;
 
 enum class Ranking : std::uint8_t { none, constant, arbitrary };
 
-// Old libraries are those of version 0.10.0, which know no grants.
-enum class Libraries : std::uint8_t { current, old, mixed };
-
 struct GroupRun {
   const RunOptions& options;
   ProgramHost& host;
@@ -38,14 +35,12 @@ struct GroupRun {
   bool traces = false;
 
   Ranking ranking = Ranking::none;
-  Libraries libraries = Libraries::old;
   Duration timeout{};
   std::size_t state_bytes_max = 0;
   std::uint64_t task_faults = 0;  // This many of 100 saves, loads and rankings fail or hang.
 
-  Duration troubled_until{};   // Until then, the cluster or some program could fail to answer.
-  Duration stopped_until{};    // Until then, some program is stopped.
-  bool has_old_state = false;  // A program with a state and an old library has started.
+  Duration troubled_until{};  // Until then, the cluster or some program could fail to answer.
+  Duration stopped_until{};   // Until then, some program is stopped.
   std::optional<MessageIndex> final_write{};
   std::optional<Violation> violation{};
 

@@ -96,14 +96,6 @@ void GroupStreamChecker::on(GroupStream& stream, const group::ViewPtr& view) {
     run_.report("VIEW", stream.program, "went back to " + view_name(view->id));
   check_sides(stream, *view);
   check_quorum(stream, *view);
-  if (uses_grants_.try_emplace(view->id, view->uses_grants).first->second != view->uses_grants)
-    run_.report("VIEW", stream.program, "disagrees on the rules for " + view_name(view->id));
-  const auto has_old_state = [this](const group::Peer& peer) {
-    return peer.role != base::MemberRole::stateless && !streams_.at(peer.name).has_copy_id;
-  };
-  if (!run_.violation && view->uses_grants && std::ranges::any_of(view->members, has_old_state))
-    run_.report("VIEW", stream.program,
-                "uses grants with an old library in " + view_name(view->id));
   if (lists_state(view->members))
     stream.first_state_at = std::min(stream.first_state_at, stream.entries.size());
   const bool is_key = stream.views.empty() || view->cause == group::ViewCause::ring ||
@@ -219,7 +211,7 @@ void GroupStreamChecker::on_control(GroupStream& stream, const group::Message& m
         {stream.entries.size(), key_view, granted->generation, message.transitional});
     if (!granted->is_gap) return;
   } else if (std::holds_alternative<group::Retry>(*control) ||
-             (std::holds_alternative<group::Appeal>(*control) && view->uses_grants)) {
+             std::holds_alternative<group::Appeal>(*control)) {
     key_view = view_id;
   } else {
     return;

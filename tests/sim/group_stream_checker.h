@@ -50,7 +50,6 @@ struct GroupStream {
   group::Peer peer;  // The id is set once it has appeared in any view.
   bool enters = true;
   bool is_open = true;
-  bool has_copy_id = false;
 
   std::vector<Entry> entries;
   std::vector<group::ViewPtr> views;
@@ -117,7 +116,6 @@ class GroupStreamChecker {
   std::map<MemberId, const GroupStream*> owners_;
   std::deque<GroupMessage> messages_;
   std::map<ViewId, group::ViewPtr> views_;
-  std::map<ViewId, bool> uses_grants_;
   std::map<ViewId, std::vector<MessageIndex>> unmarked_;
   std::map<std::pair<ViewId, std::uint32_t>, std::pair<ViewId, std::vector<MessageIndex>>> sides_;
 

@@ -40,7 +40,7 @@ struct CopyRecord {
 
 // A command about the group's copies, and the record after it.
 struct OrderedCopies {
-  enum class Cause : std::uint8_t { exited, given_up, node_removed, old_library };
+  enum class Cause : std::uint8_t { exited, given_up, node_removed };
 
   std::uint64_t epoch = 0;
   std::tuple<base::RingId, std::uint64_t, std::uint32_t> place;

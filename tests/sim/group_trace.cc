@@ -10,7 +10,6 @@ namespace {
 
 std::string view_text(const group::View& view) {
   std::string text = view_name(view.id) + (view.transitional ? " transitional" : "");
-  if (view.uses_grants) text += " with grants";
   if (view.is_undecided) text += " undecided";
   if (view.may_have_lost) text += " may_have_lost";
   text += " epoch " + std::to_string(view.epoch) + " {";
@@ -47,20 +46,14 @@ std::string control_text(const group::Control& control) {
   if (const auto* accept = std::get_if<group::Accept>(&control))
     return "accept " + view_name(accept->view);
   if (std::holds_alternative<group::Appeal>(control)) return "appeal";
-  if (const auto* offer = std::get_if<group::Offer>(&control)) {
-    return "offer for " + view_name(offer->view) + " copy " +
-           std::to_string(base::value(offer->copy)) + " epoch " +
-           std::to_string(offer->history.quorate_epoch) + " messages " +
-           std::to_string(offer->history.messages);
-  }
   if (const auto* decide = std::get_if<group::Decide>(&control))
     return "decide " + view_name(decide->view);
   if (const auto* chunk = std::get_if<group::Chunk>(&control))
     return (chunk->is_last ? "last chunk at " : "chunk at ") + std::to_string(chunk->offset);
   if (const auto* abort = std::get_if<group::Abort>(&control))
     return "abort " + view_name(abort->view) + " reason " + std::to_string(base::value(abort->why));
-  if (std::holds_alternative<group::Resume>(control)) return "resume";
-  return std::holds_alternative<group::Retry>(control) ? "retry" : "credit";
+  if (std::holds_alternative<group::Credit>(control)) return "credit";
+  return std::holds_alternative<group::Retry>(control) ? "retry" : "resume";
 }
 
 std::string message_text(const group::Message& message, const GroupStreamChecker& streams) {

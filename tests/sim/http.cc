@@ -62,7 +62,6 @@ void World::read_http(const lockd::Command::Body* command, const lockd::State& s
     if (outcome->opened == base::SessionId{}) continue;
     http.opened = outcome->opened;
     houses_.erase(outcome->opened);
-    if (options_.updates) coverage_.add("http.after_update");
   }
   const auto* operate = std::get_if<lockd::OperateHttp>(command);
   if (operate != nullptr && !state.changes().empty()) {

@@ -97,9 +97,8 @@ HttpOperation HttpClient::draw_lock() {
   if (random_.chance(1, 4)) lock.wait = Wait::once;
   lock.shared = lock.wait != Wait::once && random_.chance(1, 3);
   lock.notify = random_.chance(1, 3);
-  // A campaign is an exclusive lock with a value. Only the newest format has campaigns.
-  if (uses_batches_ && !options.updates && !lock.shared && lock.wait != Wait::once &&
-      session_->last_number % 3 == 0) {
+  // A campaign is an exclusive lock with a value.
+  if (uses_batches_ && !lock.shared && lock.wait != Wait::once && session_->last_number % 3 == 0) {
     lock.kind = HttpOperation::Kind::campaign;
     lock.value = caller_;
     coverage.add("http.campaigns");

@@ -20,15 +20,14 @@ void LeaseChecker::activated(Duration limit) {
 }
 
 void LeaseChecker::granted(Duration now, const AskedLease& asked, Duration lease) {
-  const Duration available = asked.old_protocol ? Duration(0) : lowest_limit_;
-  const Duration least = asked.or_less ? std::min(asked.length, available) : asked.length;
+  const Duration least = asked.or_less ? std::min(asked.length, lowest_limit_) : asked.length;
   const Duration most = std::max(bounds_.node_lease_max, std::min(asked.length, highest_limit_));
-  if (lease >= least && (lease <= most || asked.old_protocol)) return;
+  if (lease >= least && lease <= most) return;
   report(now, "LEASE", "a program asked for " + in_ms(asked.length) + " and got " + in_ms(lease));
 }
 
 void LeaseChecker::refused(Duration now, const AskedLease& asked) {
-  if (!asked.or_less && (asked.old_protocol || asked.length > lowest_limit_)) return;
+  if (!asked.or_less && asked.length > lowest_limit_) return;
   report(now, "LEASE", "a program that asked for " + in_ms(asked.length) + " was refused");
 }
 

@@ -21,7 +21,6 @@ using base::Duration;
 struct AskedLease {
   Duration length{};
   bool or_less = false;
-  bool old_protocol = false;  // The library and the daemon cannot negotiate a lease.
 };
 
 // All times are true times, and all calls come in their order.

@@ -43,14 +43,12 @@ TEST_CASE("an explicit lease may be raised to the node's lease, but never shorte
   CHECK(verdict_on_grant({seconds(1)}, seconds(2)).empty());
   CHECK(verdict_on_grant({seconds(15)}, seconds(15)).empty());
   CHECK(verdict_on_grant({seconds(15)}, seconds(10)) == "LEASE");
-  CHECK(verdict_on_grant({seconds(15), false, true}, seconds(2)) == "LEASE");
   CHECK(verdict_on_grant({seconds(5)}, seconds(10)) == "LEASE");
   CHECK(verdict_on_grant({seconds(30)}, seconds(30)) == "LEASE");
 }
 
 TEST_CASE("a preferred lease may be lowered only as far as a limit") {
   CHECK(verdict_on_grant({seconds(15), true}, seconds(10)).empty());
-  CHECK(verdict_on_grant({seconds(15), true, true}, seconds(2)).empty());
   CHECK(verdict_on_grant({seconds(15), true}, seconds(2)) == "LEASE");
 }
 

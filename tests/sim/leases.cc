@@ -56,18 +56,14 @@ void World::change_limit() {
 }
 
 void World::note_lease_terms(std::uint64_t epoch, const lockd::Activate& activate) {
-  had_shared_lease_ |= !activate.has_session_leases();
-  const Duration limit = activate.has_session_leases() ? activate.leases.limit : options_.lease;
+  const Duration limit = activate.leases.limit;
   lease_checker_.activated(limit);
   limits_by_epoch_[epoch] = limit;
-  // The update gives each session this lease, which may come from the limit of a void attempt.
-  if (!activate.has_session_leases()) lease_checker_.activated(activate.lease_max);
-  if (options_.lease_limit == Duration(0) || !activate.has_session_leases()) return;
+  if (options_.lease_limit == Duration(0)) return;
   const Machine& machine = *machines_[acting_];
   const bool voted = std::ranges::count(activate.voters, machine.processor()) > 0;
   if (voted && machine.disk().record()->lease_max < limit)
     violations_.push_back({"LEASE", "an epoch begins before a voter has recorded its limit"});
-  if (had_shared_lease_) coverage_.add("leases.after_update");
   if (activate.donor || activate.cold_lease == Duration(0)) return;
   if (activate.cold_lease > options_.node_lease_max()) {
     coverage_.add("leases.long_cold_start");
@@ -90,11 +86,8 @@ void World::prepare_limit_for_recover(std::size_t node) {
 
 AskedLease World::draw_lease(std::size_t client) {
   if (options_.plan) return options_.plan->lease_of_client(client);
-  if (options_.lease_limit == Duration(0) ||
-      leases_random_.chance(options_.traffic.old_libraries ? 2 : 1, 3))
-    return {};
+  if (options_.lease_limit == Duration(0) || leases_random_.chance(1, 3)) return {};
   AskedLease asked;
-  asked.old_protocol = leases_random_.chance(1, 12);
   asked.or_less = client >= options_.clients || leases_random_.chance(1, 2);
   if (leases_random_.chance(1, 2)) {
     asked.length = options_.lease_limit;
@@ -114,7 +107,7 @@ void World::note_lease_of(Client& client) {
   if (lease == std::exchange(client.last_lease, lease)) return;
   if (lease < asked.length) coverage_.add("leases.lowered");
   if (lease > asked.length) coverage_.add("leases.raised");
-  if (lease <= options_.node_lease_max() || asked.old_protocol) return;
+  if (lease <= options_.node_lease_max()) return;
   coverage_.add("leases.long");
   if (client.agent) coverage_.add("leases.long_behind_agent");
 }
@@ -133,9 +126,7 @@ bool World::end_if_refused(std::size_t index) {
 
 // ---- Waits ----
 
-// A session from before cluster format 12 has the longest lease that its table knew.
 Duration World::longest_lease_of(base::SessionId session) const {
-  if (had_shared_lease_) return options_.lease_max();
   const auto asked = asked_leases_.find(session);
   const Duration length = asked == asked_leases_.end() ? Duration(0) : asked->second;
   return std::clamp(length, options_.node_lease_max(), options_.lease_max());
@@ -188,7 +179,6 @@ void World::check_waits() {
 void World::check_final_limit() {
   if (!with_daemons() || partition_lasts_ || now_ <= disks_idle_from_) return;
   const lockd::State& table = *machines_.front()->daemon().replica().table();
-  if (table.lease_terms() == nullptr) return;
   Duration needed{};
   for (const auto& machine : machines_) needed = std::max(needed, machine->lease_limit());
   if (table.lease_terms()->limit != needed)

@@ -7,7 +7,7 @@ namespace sim {
 void LockChecker::Impl::note_presence(const Applied& applied) {
   if (applied.drops_orphans) last_drop_ = applied.place;
   for (const auto& [session, agent] : applied.behind_agents) sessions_[session].agent = agent;
-  if (applied.format < kFormatOfAbsences || !applied.sender_boot) return;
+  if (!applied.sender_boot) return;
   presence_[applied.sender.node] = {applied.place.epoch, *applied.sender_boot};
   boots_[applied.sender] = *applied.sender_boot;
 }
@@ -57,8 +57,7 @@ bool LockChecker::Impl::may_adopt(const Applied& applied, SessionId adopter, Ses
   const auto boot = boot_of(session.at);
   if (boot && boot != presence_.at(session.at.node).boot) return false;
   return session.at.node == applied.sender.node ||
-         (applied.format >= kFormatOfAbsences && session.agent &&
-          session.agent == sessions_[adopter].agent);
+         (session.agent && session.agent == sessions_[adopter].agent);
 }
 
 }  // namespace sim

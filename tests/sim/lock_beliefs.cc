@@ -52,11 +52,8 @@ void LockChecker::Impl::client_asks(LockName name, const Asked& asked) {
   lock.recovery = asked.recovery;
   lock.adopts = asked.adopts;
   lock.machine = asked.machine;
-  lock.current_library = asked.current_library;
   if (!asked.lockspace.empty()) resources_[lock.resource].lockspace = asked.lockspace;
   lock.highest_before = resources_[lock.resource].highest_ok;
-  // Before there are rights tokens grow over all locks.
-  if (format_ < kFormatOfRights) lock.highest_before.fill(highest_ok_);
 }
 
 void LockChecker::Impl::note_token(const Lock& lock, Mode mode, Token token) {
@@ -77,7 +74,6 @@ void LockChecker::Impl::client_granted(TrueTime at, LockName name, const Told& t
   const Token token = told.token;
   Lock& lock = locks_[name];
   Session& session = sessions_[name.session];
-  if (session.exempt) return;
   const auto wrong = [&](const char* property, const std::string& what) {
     report(property, text(at) + text(name) + " with " + text(token) + " " + what);
   };
@@ -107,9 +103,7 @@ void LockChecker::Impl::client_granted(TrueTime at, LockName name, const Told& t
   compare_result(at, name, told);
   for (std::size_t other = 0; other < kModes; ++other) {
     const Token before = lock.highest_before[other];
-    if (token > before || (format_ >= kFormatOfRights && !conflict(other, number(told.mode)))) {
-      continue;
-    }
+    if (token > before || !conflict(other, number(told.mode))) continue;
     wrong("TM", "follows " + text(before) + ", which a client had before this one was asked for");
     break;
   }
@@ -198,7 +192,6 @@ void LockChecker::Impl::client_converts(LockName name, const AskedConversion& as
 
 void LockChecker::Impl::client_converted(TrueTime at, LockName name, RequestId operation,
                                          const Told& told) {
-  if (sessions_[name.session].exempt) return;
   Lock& lock = locks_[name];
   const auto wrong = [&](const char* property, const std::string& what) {
     report(property, text(at) + text(name) + " is converted by request " +
@@ -218,7 +211,6 @@ void LockChecker::Impl::client_converted(TrueTime at, LockName name, RequestId o
 
 void LockChecker::Impl::client_not_converted(TrueTime at, LockName name, RequestId operation,
                                              const Told& told) {
-  if (sessions_[name.session].exempt) return;
   Lock& lock = locks_[name];
   const auto wrong = [&](const char* property, const std::string& what) {
     report(property, text(at) + text(name) + " is not converted by request " +
@@ -238,11 +230,7 @@ void LockChecker::Impl::client_blocks(TrueTime at, LockName name, Token token, M
                                       const Range& range) {
   const Lock& lock = locks_[name];
   if (lock.token != token) return;  // Converted meanwhile: the word is late.
-  // A library that knows no ranges is notified without one.
-  const auto matches = [&](const std::pair<Mode, Range>& sent) {
-    return sent.first == mode && (sent.second == range || !lock.current_library);
-  };
-  if (std::ranges::none_of(lock.notifications, matches)) {
+  if (!contains(lock.notifications, std::pair(mode, range))) {
     report("BLK", text(at) + text(name) + " is told that it stands against " + text(mode) +
                       ", but nobody waited");
   }
@@ -351,7 +339,7 @@ void LockChecker::Impl::client_sets_timer(TrueTime at, TrueTime wakes, TrueTime 
 
 void LockChecker::Impl::client_uses(TrueTime at, LockName name) {
   locks_.try_emplace(name);
-  if (sessions_[name.session].exempt || deadline_of(name) >= at) return;
+  if (deadline_of(name) >= at) return;
   report("LF", text(at) + text(name) + " is used by its client, whose deadline has passed");
 }
 

@@ -82,7 +82,6 @@ struct Asked {
   bool recovery = false;
   std::optional<dlm::LockName> adopts{};  // This is a retained lock.
   std::string machine{};                  // The program runs there. An HTTP caller has none.
-  bool current_library = false;           // It knows ranges, and reports a possible loss.
 };
 
 // What a client is told that it holds.
@@ -191,13 +190,9 @@ struct Applied {
   std::vector<dlm::Deadlock> deadlocks{};
   std::vector<dlm::LockName> refused_as_deadlock{};  // Each is a session and a request.
   std::vector<LockspaceSeen> lockspaces{};
-  std::vector<base::Processor> failed{};  // Of all lockspaces.
 
   // In which lockspaces the locks are that it granted.
   std::vector<std::pair<dlm::LockName, std::string>> granted_in{};
-
-  // Of the member set that is in force after it: what holds from one on is judged from there on.
-  std::uint16_t format = 1;
 
   // For who listens to the order; none if nobody asks about barriers.
   std::shared_ptr<const OrderedBarriers> barriers{};

@@ -36,21 +36,6 @@ using evs::ConfigurationKind;
 constexpr TrueTime kNever = TrueTime::min();
 constexpr std::size_t kModes = 6;
 
-// From this format on nodes keep rights to locks.
-constexpr std::uint16_t kFormatOfRights = 4;
-
-// From this format on a forced leave keeps the promise too (safety.md, "During an update").
-constexpr std::uint16_t kFormatOfEvictions = 6;
-
-// From this format on, a cold start has a fencing stage, and recovery requests pass the waiters.
-constexpr std::uint16_t kFormatOfWholeFailures = 13;
-
-// From this format on, a missed result arrives unchanged [safety rule 84].
-constexpr std::uint16_t kFormatOfResults = 12;
-
-// From this format on, orphans and lockspaces survive a short absence [safety rule 85].
-constexpr std::uint16_t kFormatOfAbsences = 12;
-
 std::size_t number(Mode mode);
 
 // Written again from the definition of the modes: the judge does not borrow the rule from the
@@ -200,7 +185,6 @@ class LockChecker::Impl {
     bool recovery = false;
     std::optional<LockName> adopts;
     std::string machine;
-    bool current_library = false;
     bool released_in_time = false;
     bool fenced = false;  // Its machine has been powered off since the request.
 
@@ -252,7 +236,6 @@ class LockChecker::Impl {
     bool ended = false;    // In the order.
     bool forced = false;   // By a forced leave.
     bool revoked = false;  // In the order.
-    bool exempt = false;   // By one in an older format, which promises nothing.
     std::vector<LockName> believed;
     Processor at;              // Who serves it, or did last,
     OrderedPlace attached_by;  // since this command.
@@ -274,7 +257,6 @@ class LockChecker::Impl {
   // How the order ended an acquire or a conversion.
   struct Result {
     dlm::Effect effect;
-    std::uint16_t format = 0;
     std::vector<dlm::DeadlockStep> cycle{};
   };
 
@@ -284,7 +266,7 @@ class LockChecker::Impl {
     bool ordered = false;
   };
 
-  // A node's last command, from kFormatOfAbsences on.
+  // A node's last command.
   struct Presence {
     std::uint64_t epoch = 0;
     std::uint64_t boot = 0;
@@ -336,7 +318,6 @@ class LockChecker::Impl {
     bool joined_anew = false;
     Processor daemon{};
     OrderedPlace earlier{};  // Another slot of the node had failed here, and was not recovered yet.
-    std::vector<base::NodeId> other_nodes{};  // Before format 13, these had failed slots here.
   };
 
   struct Epoch;
@@ -493,10 +474,8 @@ class LockChecker::Impl {
 
   // Lockspaces: lock_spaces.cc.
   void lockspaces(const Applied& applied);
-  void find_departed(const Applied& applied, const LockspaceSeen& before);
-  void check_recovered(const Applied& applied);
   void note_holders(const Applied& applied);
-  void find_failed(const Applied& applied, std::uint16_t format);
+  void find_failed(const Applied& applied);
   void check_failed(const Applied& applied);
   std::optional<LockName> unresumed_lock(const FailedMember& member, const Failure& failure) const;
   std::optional<LockName> left_of(const FailedMember& member, const Failure& failure,
@@ -520,10 +499,8 @@ class LockChecker::Impl {
   std::map<std::string, LockspaceSeen> lockspaces_;           // The last in the order,
   std::uint64_t lockspaces_in_ = 0;                           // in this epoch.
   std::set<LockspaceSeen> lockspaces_seen_;
-  std::map<Processor, OrderedPlace> failed_;        // Members of lockspaces, not yet recovered.
-  std::map<FailedMember, Failure> failed_members_;  // The same from the third format on.
-  std::vector<LockspaceSeen> lockspaces_before_;    // All there were after the last command,
-  std::uint16_t format_ = 1;                        // After the last command.
+  std::map<FailedMember, Failure> failed_members_;
+  std::vector<LockspaceSeen> lockspaces_before_;  // All there were after the last command.
   Token highest_ok_{};
   std::map<Token, Right> rights_;           // All that were ever given.
   std::set<Token> published_;               // Those that the command ends which is looked at.
@@ -544,7 +521,6 @@ class LockChecker::Impl {
   std::map<LockName, Use> uses_;
   std::map<SessionId, SessionId> holders_of_failures_;
   std::set<SessionId> failures_;  // These have had locks or requests since the last cold start.
-  std::set<SessionId> cold_starts_without_fencing_;
   std::map<SessionId, std::string> lockspaces_of_cold_starts_;
 
   std::map<std::uint64_t, Epoch> epochs_;

@@ -1230,8 +1230,8 @@ TEST_CASE("ME: a reported loss does not shorten the promised time, and the margi
   CHECK(history(50, true) == kNothing);
 }
 
-TEST_CASE("RX: a forced leave may free promised locks only before format 6") {
-  const auto history = [](OrderedEnd::How how, std::uint16_t format) {
+TEST_CASE("RX: neither a forced leave nor an expiry may free promised locks") {
+  const auto history = [](OrderedEnd::How how) {
     Kinds k;
     k.asks(lock(kA, 1), "k", Mode::ex);
     k.asks(lock(kB, 1), "k", Mode::ex);
@@ -1239,16 +1239,14 @@ TEST_CASE("RX: a forced leave may free promised locks only before format 6") {
     k.checker().client_granted(ms(12), lock(kA, 1), {Token{1}, Mode::ex});
     Applied end = k.next({released(lock(kA, 1), Mode::ex, 1)});
     end.ended = {{kA, how, true}};
-    end.format = format;
     k.apply(end);
     k.apply({granted(lock(kB, 1), "k", Mode::ex, 2)});
     k.checker().client_granted(ms(13), lock(kB, 1), {Token{2}, Mode::ex});
     k.checker().client_uses(ms(13), lock(kA, 1));
     return k.violations();
   };
-  CHECK(history(OrderedEnd::How::forced, 5) == kNothing);
-  CHECK(history(OrderedEnd::How::forced, 6) == std::set<std::string>{"ME", "RX"});
-  CHECK(history(OrderedEnd::How::expired, 5) == std::set<std::string>{"ME", "RX"});
+  CHECK(history(OrderedEnd::How::forced) == std::set<std::string>{"ME", "RX"});
+  CHECK(history(OrderedEnd::How::expired) == std::set<std::string>{"ME", "RX"});
 }
 
 TEST_CASE("RX: a late CLOSE after a forced leave is answered, but must free nothing") {
@@ -1259,7 +1257,6 @@ TEST_CASE("RX: a late CLOSE after a forced leave is answered, but must free noth
     k.checker().client_granted(ms(12), lock(kA, 1), {Token{1}, Mode::ex});
     Applied leave = k.next({});
     leave.ended = {{kA, OrderedEnd::How::forced, true}};
-    leave.format = 6;
     k.apply(leave);
     Applied close = frees ? k.next({released(lock(kA, 1), Mode::ex, 1)}) : k.next({});
     close.ended = {{kA, OrderedEnd::How::expired, expires}};
@@ -1343,8 +1340,8 @@ TEST_CASE("SPACE: members that change without a generation, a slot twice, a tale
 }
 
 TEST_CASE("SPACE: recovered while a lock of the member that failed is held is seen") {
-  // Node 2 is in the lockspace in its second life alone; then that fails. A lock of its first life,
-  // which was no member, is held still.
+  // Node 2 is in the lockspace in its second life alone; then that fails. The locks of both its
+  // lives count, but not those of another node.
   const auto history = [](const Processor& holder) {
     const Activation second{2, kR2, {kP1, kP3, kQ2}, {NodeId{1}, NodeId{3}}, false, kP1, 1};
     const Activation third{3, kR3, {kP1, kP3}, {NodeId{1}, NodeId{3}}, false, kP1, 2};
@@ -1353,7 +1350,8 @@ TEST_CASE("SPACE: recovered while a lock of the member that failed is held is se
     Kinds k;
     k.asks(lock(kA, 1), "k", Mode::ex);
     Applied grant = command(kP1, 1, 1, {granted(lock(kA, 1), "k", Mode::ex, 1)});
-    grant.attached = {{kA, kP2}};
+    grant.attached = {{kA, holder == kP3 ? kP3 : kP2}};
+    grant.granted_in = {{lock(kA, 1), "team"}};
     applies(12, kP1, grant)(k.checker());
     activates(kP1, second)(k.checker());
     Applied join = command(kP1, 2, 1, {});
@@ -1366,7 +1364,8 @@ TEST_CASE("SPACE: recovered while a lock of the member that failed is held is se
     applies(14, kP1, next)(k.checker());
     return k.violations();
   };
-  CHECK(history(kP2) == kNothing);
+  CHECK(history(kP3) == kNothing);
+  CHECK(history(kP2) == std::set<std::string>{"SPACE"});
   CHECK(history(kQ2) == std::set<std::string>{"SPACE"});
 }
 
@@ -1374,17 +1373,14 @@ namespace {
 
 // Node 2 fails while its session A holds a lock in a lockspace, and is in the next epoch with
 // another life. Then A is resumed by `resumed_by`, if at all, and the lockspace is as `after` says.
-std::set<std::string> after_failure(const LockspaceSeen& after, const Processor& resumed_by,
-                                    std::uint16_t format = 3) {
+std::set<std::string> after_failure(const LockspaceSeen& after, const Processor& resumed_by) {
   const Activation next{2, kR2, {kP1, kP3, kQ2}, {NodeId{1}, NodeId{3}}, false, kP1, 1};
   const LockspaceSeen both{"team", 2, true, {{NodeId{1}, 1}, {NodeId{2}, 2}}, {}};
   const LockspaceSeen failed{"team", 3, false, {{NodeId{1}, 1}}, {{NodeId{2}, 2}}};
   Kinds k;
   k.asks(lock(kA, 1), "k", Mode::ex);
   const auto apply = [&](Applied applied, const LockspaceSeen& seen) {
-    applied.format = format;
     applied.lockspaces = {seen};
-    if (!seen.recovered) applied.failed = {kP2};
     applies(12, kP1, applied)(k.checker());
   };
   Applied join = command(kP1, 1, 1, {});
@@ -1403,7 +1399,7 @@ std::set<std::string> after_failure(const LockspaceSeen& after, const Processor&
 
 }  // namespace
 
-TEST_CASE("SPACE: from format 3 on a node is a member again exactly when a session comes back") {
+TEST_CASE("SPACE: a node is a member again exactly when a session comes back") {
   const std::set<std::string> seen{"SPACE"};
   const LockspaceSeen failed{"team", 3, false, {{NodeId{1}, 1}}, {{NodeId{2}, 2}}};
   const LockspaceSeen back{"team", 4, true, {{NodeId{1}, 1}, {NodeId{2}, 2}}, {}};
@@ -1417,14 +1413,13 @@ TEST_CASE("SPACE: from format 3 on a node is a member again exactly when a sessi
   CHECK(after_failure(failed, kQ2) == seen);
 }
 
-TEST_CASE("SPACE: from format 13, a slot waits for a session that came from another failed node") {
+TEST_CASE("SPACE: a slot waits for a session that came from another failed node") {
   // The session moves from node 3 to node 2, whose next daemon joins the lockspace and fails.
-  const auto reports = [](std::uint16_t format, bool moves) {
+  const auto reports = [](bool moves) {
     const std::pair one{NodeId{1}, 1U}, two{NodeId{2}, 2U}, three{NodeId{3}, 3U};
     Kinds k;
     k.asks(lock(kA, 1), "k", Mode::ex);
     const auto apply = [&](Applied applied, const LockspaceSeen& seen) {
-      applied.format = format;
       applied.lockspaces = {seen};
       applies(12, kP1, applied)(k.checker());
     };
@@ -1446,45 +1441,15 @@ TEST_CASE("SPACE: from format 13, a slot waits for a session that came from anot
     apply(command(kP1, 4, 1, {}), {"team", 5, false, {one}, {three}});
     return k.violations().contains("SPACE");
   };
-  CHECK(reports(13, true));
-  CHECK(reports(12, false));
-  CHECK_FALSE(reports(12, true));
+  CHECK(reports(true));
+  CHECK(reports(false));
 }
 
-TEST_CASE("SPACE: a daemon that was cut off before the update to format 12 gets its slot back") {
-  const auto history = [](const Processor& returning, const LockspaceSeen& after) {
-    Kinds k;
-    const auto apply = [&](Applied applied, std::uint16_t format, const LockspaceSeen& seen) {
-      applied.format = format;
-      applied.sender_boot = 7;
-      applied.lockspaces = {seen};
-      if (!seen.recovered) applied.failed = {kP2};
-      applies(12, kP1, applied)(k.checker());
-    };
-    const LockspaceSeen both{"team", 2, true, {{NodeId{1}, 1}, {NodeId{2}, 2}}, {}};
-    const LockspaceSeen failed{"team", 3, false, {{NodeId{1}, 1}}, {{NodeId{2}, 2}}};
-    const Activation third{3, kR3, {kP1, returning, kP3}, {NodeId{1}, NodeId{3}}, false, kP1, 2};
-    apply(command(kP2, 1, 1, {}), 11, both);
-    activates(kP1, kEpoch2)(k.checker());
-    apply(command(kP1, 2, 1, {}), 11, failed);
-    activates(kP1, third)(k.checker());
-    apply(command(kP1, 3, 1, {}), 12, failed);
-    apply(command(returning, 3, 2, {}), 12, after);
-    return k.violations();
-  };
-  const LockspaceSeen back{"team", 4, true, {{NodeId{1}, 1}, {NodeId{2}, 2}}, {}};
-  const LockspaceSeen dropped{"team", 3, true, {{NodeId{1}, 1}}, {}};
-  CHECK(history(kP2, back) == kNothing);
-  CHECK(history(kP2, dropped) == std::set<std::string>{"SPACE"});
-  CHECK(history(kQ2, back) == std::set<std::string>{"SPACE"});
-}
-
-TEST_CASE("SPACE: from format 3 on a member is not recovered while a session of it holds on") {
+TEST_CASE("SPACE: a member is not recovered while a session of it holds on") {
   const LockspaceSeen recovered{"team", 3, true, {{NodeId{1}, 1}}, {}};
   for (const Processor& by : {Processor{}, kQ2, kP3}) {
     CHECK(after_failure(recovered, by) == std::set<std::string>{"SPACE"});
   }
-  CHECK(after_failure(recovered, kQ2, 2) == kNothing);
 }
 
 TEST_CASE("SPACE: each failed slot of a node waits for the locks of its own sessions") {
@@ -1494,7 +1459,6 @@ TEST_CASE("SPACE: each failed slot of a node waits for the locks of its own sess
   const auto history = [&](bool resumes_between, const Slots& members, const Slots& failed) {
     Kinds k;
     const auto apply = [&](Applied applied, const LockspaceSeen& seen, const Processor& at = {}) {
-      applied.format = 3;
       applied.lockspaces = {seen};
       if (at != Processor{}) applied.attached = {{kA, at}};
       applies(12, kP1, applied)(k.checker());
@@ -1629,9 +1593,8 @@ TEST_CASE("FREE: a lock that was released in time is not retained") {
   const auto history = [](std::int64_t released_at) {
     Kinds k;
     k.checker().mark_in_effect(ms(5), {"disk"});
-    k.checker().client_asks(
-        ms(10), lock(kA, 1),
-        {.resource = "k", .mode = Mode::ex, .lockspace = "disk", .current_library = true});
+    k.checker().client_asks(ms(10), lock(kA, 1),
+                            {.resource = "k", .mode = Mode::ex, .lockspace = "disk"});
     k.apply({granted(lock(kA, 1), "k", Mode::ex, 1)});
     ok(13, lock(kA, 1), 1)(k.checker());
     releases(released_at, lock(kA, 1))(k.checker());

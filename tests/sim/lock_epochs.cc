@@ -112,11 +112,10 @@ void LockChecker::Impl::begin_epoch(TrueTime at, Epoch& epoch) {
 }
 
 void LockChecker::Impl::begin_empty() {
-  // In every format, the table can be ahead of the ceiling on the disks. Such tokens are never
+  // The table can be ahead of the ceiling on the disks. Such tokens are never
   // reported, so a cold start may use them again.
   highest_ordered_ = highest_ok_;
   lockspaces_.clear();
-  failed_.clear();
   failed_members_.clear();
   lockspaces_before_.clear();
   for (Resource& resource : resources_) {

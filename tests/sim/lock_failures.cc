@@ -35,9 +35,8 @@ void LockChecker::Impl::note_failures(const Applied& applied) {
   }
 }
 
-// The table takes no such notes before format 12, which a mark implies.
 void LockChecker::Impl::note_unreachable(Session& session) {
-  if (!marks_.empty() && !session.unreachable) session.unreachable = frontier_;
+  if (!session.unreachable) session.unreachable = frontier_;
 }
 
 void LockChecker::Impl::note_departures(const Activation& activation) {
@@ -82,15 +81,10 @@ void LockChecker::Impl::check_need_to_retain(const Applied& applied, LockName na
   if (!lock.released_in_time || session.revoked || session.forced || session.closed) return;
   // A release can be lost together with its session. The rule NFE judges whether that may happen.
   if (session.ended && applied.at > session.deadline) return;
-  // An old library marks the value block of a lost lock, so such a release looks like a loss.
-  if (!lock.current_library && (lock.release->flags & base::lock_flag::invalidate_value) != 0)
-    return;
-  // After a resume, a daemon needs the margin and a few round trips to trust an old library again.
   const bool undisturbed =
       undisturbed_from_ &&
       lock.ok_at > std::max(*undisturbed_from_, slow_disk_until_) + std::chrono::seconds(1);
-  if (undisturbed || (lock.current_library && !session.ended))
-    wrong("but its program has released it in time");
+  if (undisturbed || !session.ended) wrong("but its program has released it in time");
 }
 
 void LockChecker::Impl::take_retained(const Applied& applied, LockName name) {

@@ -231,8 +231,6 @@ void LockChecker::Impl::end_session(const Applied& applied, const OrderedEnd& en
   session.ended = true;
   if (end.how == OrderedEnd::How::forced) {
     session.forced = true;
-    session.exempt = applied.format < kFormatOfEvictions;
-    if (session.exempt) client_closed(end.session);
     return;  // The session ends now. Its locks are checked when others get them.
   }
   if (session.closed || !clocks_hold_) return;

@@ -6,16 +6,13 @@ namespace sim {
 
 void LockChecker::Impl::note_results(const Applied& applied) {
   using Kind = dlm::Effect::Kind;
-  // An ACTIVATE that raises the format still runs in the old one.
-  const std::uint16_t format = std::min(format_, applied.format);
   for (const OrderedEffect& ordered : applied.effects) {
     const dlm::Effect& effect = ordered.effect;
     const bool refused =
         effect.status == dlm::Status::would_block || effect.status == dlm::Status::deadlock;
     const bool ends = refused || effect.kind == Kind::granted || effect.kind == Kind::cancelled ||
                       effect.kind == Kind::reverted;
-    if (ends && !ordered.of_right)
-      results_[{effect.lock.session, effect.request}] = {effect, format};
+    if (ends && !ordered.of_right) results_[{effect.lock.session, effect.request}] = {effect};
   }
   for (const dlm::Deadlock& deadlock : applied.deadlocks) {
     const Lock& victim = locks_[deadlock.victim];
@@ -27,7 +24,7 @@ void LockChecker::Impl::note_results(const Applied& applied) {
     dlm::Effect refusal;
     refusal.kind = Kind::cancelled;
     refusal.status = dlm::Status::deadlock;
-    if (!results_.try_emplace(request, Result{refusal, format}).second) continue;
+    if (!results_.try_emplace(request, Result{refusal}).second) continue;
     // A request that was never queued can only have met its own failure [safety rule 126].
     const auto is_own = [&](const auto& failure) { return failure.second == request.session; };
     if (std::ranges::none_of(holders_of_failures_, is_own))
@@ -38,18 +35,13 @@ void LockChecker::Impl::note_results(const Applied& applied) {
 void LockChecker::Impl::compare_result(TrueTime at, LockName request, const Told& told) {
   // A grant from a cache is not in the order. It has neither notes nor a value.
   const auto found = results_.find(request);
-  const Result result = found != results_.end() ? found->second : Result{{}, format_};
+  const Result result = found != results_.end() ? found->second : Result{};
   const GrantNotes notes = result.effect.notes;
-  const bool exact = result.format >= kFormatOfResults;
-
-  // Older formats may report a demotion that was only possible, and the value as it is now.
-  const int compared = exact ? base::grant_note::all
-                             : base::grant_note::other_mode | (notes & base::grant_note::demoted);
-  if (((told.notes ^ notes) & compared) != 0) {
+  if (told.notes != notes) {
     report("RES", text(at) + text(request) + " is granted with the notes " +
                       std::to_string(told.notes) + ", but the order has " + std::to_string(notes));
   }
-  if (exact && told.value != result.effect.value)
+  if (told.value != result.effect.value)
     report("RES", text(at) + text(request) + " is granted with another value than in the order");
 }
 
@@ -61,12 +53,10 @@ void LockChecker::Impl::client_refused(TrueTime at, LockName request, const Told
   if (found == results_.end() || found->second.effect.kind == dlm::Effect::Kind::granted) {
     const bool needs_order =
         told.why == dlm::Status::timed_out || told.why == dlm::Status::deadlock;
-    if (needs_order && format_ >= kFormatOfResults)
-      wrong("although it has not failed in the order");
+    if (needs_order) wrong("although it has not failed in the order");
     return;
   }
   const Result& result = found->second;
-  if (result.format < kFormatOfResults) return;
   if (told.why != result.effect.status) return wrong("for another reason than in the order");
   if (told.notes != result.effect.notes) wrong("with other notes than in the order");
   if (told.cycle != result.cycle) wrong("without the cycle of its deadlock");

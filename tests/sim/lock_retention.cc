@@ -143,8 +143,6 @@ void LockChecker::Impl::cold_start_recovered(const std::string& lockspace, Sessi
     const bool is_older = base::value(locks_.at(name).token) < base::value(failure);
     if (!is_older || mark_of(name)->name != lockspace) continue;
     use.repaired = true;
-    // Before format 13, whoever repairs must first make sure that the holders have stopped.
-    use.harmless |= cold_starts_without_fencing_.contains(failure);
   }
 }
 
@@ -156,7 +154,6 @@ void LockChecker::Impl::follow_uses(const Applied& applied) {
   }
   const std::optional<OrderedStatement>& statement = applied.retention.statement;
   for (const auto& [lockspace, failure] : applied.retention.closed) {
-    if (applied.format < kFormatOfWholeFailures) cold_starts_without_fencing_.insert(failure);
     lockspaces_of_cold_starts_[failure] = lockspace;
   }
   if (statement && !statement->repaired &&

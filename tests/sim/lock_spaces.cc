@@ -4,14 +4,6 @@
 namespace sim {
 namespace {
 
-// From this format on a session that is resumed brings its node back, and a member is recovered
-// when nothing is held any more that its node held when it failed.
-constexpr std::uint16_t kFormatOfReturns = 3;
-
-// In older formats, a session of an earlier daemon of the node does not delay its slot if it still
-// delays the slot of a node from which it had come.
-constexpr std::uint16_t kFormatOfMovedSessions = 13;
-
 // Empty if there is none.
 LockspaceSeen seen_in(const Applied& applied, const std::string& lockspace) {
   for (const LockspaceSeen& seen : applied.lockspaces) {
@@ -30,12 +22,7 @@ bool has_node(const std::vector<std::pair<base::NodeId, std::uint32_t>>& members
 
 void LockChecker::Impl::lockspaces(const Applied& applied) {
   note_holders(applied);
-  // Who failed by the command that begins an epoch did so in the format of before.
-  const std::uint16_t format = std::min(format_, applied.format);
-  const bool returns = format >= kFormatOfReturns;
-  format_ = applied.format;
-  if (returns) find_failed(applied, format);
-  for (const Processor& processor : applied.failed) failed_.emplace(processor, applied.place);
+  find_failed(applied);
   for (const LockspaceSeen& seen : applied.lockspaces) {
     const auto wrong = [&](const std::string& what) {
       report("SPACE", text(applied.at) + "lockspace " + seen.name + " in generation " +
@@ -53,8 +40,6 @@ void LockChecker::Impl::lockspaces(const Applied& applied) {
       if (seen.generation <= last->second.generation && !began_anew) {
         wrong("has other members than before, but no higher generation");
       }
-      // One that went with its last member knows nothing of who was in it before.
-      if (!began_anew) find_departed(applied, last->second);
       for (const auto& [node, slot] : seen.members) {
         for (const auto& [other, before] : last->second.members) {
           const bool kept = seen.generation == last->second.generation + 1;
@@ -67,12 +52,7 @@ void LockChecker::Impl::lockspaces(const Applied& applied) {
   }
   lockspaces_in_ = applied.place.epoch;
   lockspaces_before_ = applied.lockspaces;
-  if (returns) {
-    failed_.clear();
-    check_failed(applied);
-  } else {
-    check_recovered(applied);
-  }
+  check_failed(applied);
 }
 
 void LockChecker::Impl::note_holders(const Applied& applied) {
@@ -88,7 +68,7 @@ void LockChecker::Impl::note_holders(const Applied& applied) {
 }
 
 // Nobody leaves by the first command of an epoch.
-void LockChecker::Impl::find_failed(const Applied& applied, std::uint16_t format) {
+void LockChecker::Impl::find_failed(const Applied& applied) {
   if (applied.place.epoch == lockspaces_in_) return;
   for (const LockspaceSeen& last : lockspaces_before_) {
     const LockspaceSeen now = seen_in(applied, last.name);
@@ -100,12 +80,8 @@ void LockChecker::Impl::find_failed(const Applied& applied, std::uint16_t format
         if (daemon.node == node) failure.daemon = daemon;
       }
       for (const auto& [other, earlier] : failed_members_) {
-        if (other.lockspace != last.name) continue;
-        if (other.node == node) {
+        if (other.lockspace == last.name && other.node == node)
           failure.earlier = std::max(failure.earlier, earlier.since);
-        } else if (format < kFormatOfMovedSessions) {
-          failure.other_nodes.push_back(other.node);
-        }
       }
       failed_members_.try_emplace(FailedMember{last.name, node, slot}, failure);
     }
@@ -130,8 +106,6 @@ void LockChecker::Impl::check_failed(const Applied& applied) {
     for (const auto& [session, daemon] : applied.attached) {
       if (daemon.node == member.node) came.push_back(session);
     }
-    // A daemon that was cut off before the update to format 12 names its boot when it returns.
-    if (!failure.boot) failure.boot = boot_of(failure.daemon);
     const bool present = is_present(member.node, failure.boot);
     failure.joined_anew |= has_node(now.members, member.node);
     // One command can recover the slot of an earlier boot, and give it to the returning node.
@@ -191,50 +165,9 @@ std::optional<LockName> LockChecker::Impl::left_of(const FailedMember& member,
     const Processor at = session.served_before(since);
     const bool is_of_earlier_slot =
         at != failure.daemon && session.served_before(failure.earlier).node == member.node;
-    const bool is_of_other_node =
-        at != failure.daemon && std::ranges::any_of(session.served, [&](const auto& served) {
-          return served.first < since && contains(failure.other_nodes, served.second.node);
-        });
-    if (at.node == member.node && !is_of_earlier_slot && !is_of_other_node) return name;
+    if (at.node == member.node && !is_of_earlier_slot) return name;
   }
   return std::nullopt;
-}
-
-// Members that are gone with their processor, whether the lockspace says so or not. A node may have
-// had other lives, in which it was no member.
-void LockChecker::Impl::find_departed(const Applied& applied, const LockspaceSeen& before) {
-  const std::vector<Processor>& present = epochs_.at(applied.place.epoch).activation.members;
-  for (const Processor& processor : epochs_.at(lockspaces_in_).activation.members) {
-    const bool was_in =
-        std::any_of(before.members.begin(), before.members.end(),
-                    [&](const auto& member) { return member.first == processor.node; });
-    if (was_in && !contains(present, processor)) failed_.emplace(processor, applied.place);
-  }
-}
-
-// Whoever is waited for no more holds nothing at this moment, but by sessions that it has served
-// since it came back.
-void LockChecker::Impl::check_recovered(const Applied& applied) {
-  for (auto one = failed_.begin(); one != failed_.end();) {
-    const auto& [processor, since] = *one;
-    if (contains(applied.failed, processor)) {
-      ++one;
-      continue;
-    }
-    for (const auto& [name, lock] : locks_) {
-      const Session& session = sessions_[name.session];
-      // Whoever was closed there since then has left behind what its node keeps for others.
-      const bool since_then = session.attached_by >= since || session.ended_by >= since;
-      // From format 13, the locks of an ended session count only in a joined lockspace, which
-      // left_of() checks.
-      const bool is_exempt = session.ended && format_ >= kFormatOfWholeFailures;
-      if (!lock.held || session.at != processor || since_then || is_exempt) continue;
-      report("SPACE", text(applied.at) + base::to_string(processor) + " is recovered by " +
-                          text(applied.place) + ", but " + text(name) + " of it is held");
-      break;
-    }
-    one = failed_.erase(one);
-  }
 }
 
 void LockChecker::Impl::client_told_of(TrueTime at, SessionId id, const LockspaceSeen& seen) {

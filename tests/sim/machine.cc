@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "lockd/record/legacy.h"
+#include "lockd/record/set_record.h"
 #include "tests/sim/ballast.h"
 #include "tests/sim/group_table.h"
 
@@ -93,18 +94,14 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
   config.nodes = std::move(listed);
   config.lease = lease;
   config.lease_margin = options.lease_margin;
-  // Older formats do not share the drift, so each file has to cover all clocks [safety rule 81].
-  const std::uint32_t drift = options.updates ? options.drift_max() : options.drift_of(index);
-  config.clock_drift_ppm = std::max<std::uint32_t>(drift, 1);
+  config.clock_drift_ppm = std::max<std::uint32_t>(options.drift_of(index), 1);
   if (options.restarts.orderly) config.table_wait = std::chrono::minutes(1);
-  if (reads < base::feature::saved_tables.format) config.table_wait = lease;
   if (options.plan) return config;
   config.digest_interval = options.lone_sender ? 64 : 8;
   config.token_range = 64;
   if (options.disaster != Disaster::none) config.token_clock = kSlowTokenClock;
   config.chunk_bytes = options.chunk_bytes > 0 ? options.chunk_bytes : 256;
   if (options.chunk_bytes > 0) config.chunks_under_way = config.chunks_under_way_max = 1;
-  config.hold_off = std::chrono::seconds(2);
   // Sometimes each search for a deadlock is too long for one command.
   constexpr std::size_t kLooks[] = {1, 8, 2000};
   config.state_limits.looks = kLooks[options.seed % 3];
@@ -116,12 +113,6 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
     config.state_limits.sessions.sessions_per_user_max = tiny->sessions_per_user;
   }
   return config;
-}
-
-// The highest format that the daemons read when a run begins.
-lockd::Format first_version(const RunOptions& options) {
-  if (options.from_last_format) return options.last_format();
-  return options.sets && !options.updates ? lockd::kNewestFormat : lockd::kFormatOfLists;
 }
 
 // Machine i is bit i, whatever the nodes are that a ring member knows.
@@ -169,7 +160,7 @@ Machine::Machine(std::size_t index, const RunOptions& options, base::Random rand
       machines_(config_.nodes),
       listed_(all_listed(options)),
       disk_(index, ++disks_, lockd::RecordRole::voter),
-      reads_(first_version(options)) {}
+      reads_(options.updates ? lockd::kOldestFormat : lockd::kNewestFormat) {}
 
 void Machine::start(Duration true_time) {
   CHECK(!running());
@@ -237,10 +228,10 @@ std::uint64_t Machine::clock_ceiling(Duration true_time) const {
   return clock.ceiling(wall_time(true_time));
 }
 
-// As in lockd/shell/disk/saved_table_file.cc. An older version does not know the file.
+// As in lockd/shell/disk/saved_table_file.cc.
 void Machine::load_table() {
   if (saved_file && saved_file->boot != boots()) saved_file.reset();
-  if (!saved_file || reads_ < base::feature::saved_tables.format) return;
+  if (!saved_file) return;
   const SavedFile file = *saved_file;
   if (!MUTANT("saved_table_not_removed")) saved_file.reset();
   if (life_->daemon->restore(file.bytes) && daemon().replica().last_table() != nullptr)
@@ -261,11 +252,20 @@ void Machine::save_table(Instant now, bool disk_works) {
     daemon.finish();
   }
   if (writing_ && !write_failed_) daemon.handle_record_written(now, writing_->id, true);
-  if (const auto write = finishes ? daemon.poll_record_write() : std::nullopt) {
+  if (const auto write = finishes ? poll_record_write() : std::nullopt) {
     disk_works ? disk_.write(write->record) : disk_.write_in_part(write->record, random_);
     daemon.handle_record_written(now, write->id, disk_works);
   }
-  if (auto bytes = daemon.replica().save()) saved_file = {std::move(*bytes), processor(), boots()};
+  if (auto bytes = daemon.replica().save()) {
+    observer_.on_bytes(index_, "saved table", *bytes);
+    saved_file = {std::move(*bytes), processor(), boots()};
+  }
+}
+
+std::optional<lockd::RecordWrite> Machine::poll_record_write() {
+  auto write = life_->daemon->poll_record_write();
+  if (write) observer_.on_bytes(index_, "record", lockd::encode_set_record(write->record, {}));
+  return write;
 }
 
 // A write under way is on the disk whole, or in part, or not at all.
@@ -344,9 +344,8 @@ void Machine::set_lease_limit(Duration true_time, Duration limit) {
   drain(clock_.at(true_time));
 }
 
-// An older version does not know the key.
 Duration Machine::lease_limit() const {
-  return reads_ < base::feature::session_leases.format ? lease_ : std::max(lease_, lease_limit_);
+  return std::max(lease_, lease_limit_);
 }
 
 void Machine::record_lease_limit() {
@@ -382,7 +381,6 @@ void Machine::recover(Duration true_time, const lockd::ClusterId& cluster) {
   cluster_ = cluster;
   // As in record_to_inherit(), a cluster that was never founded passes on what it inherited.
   if (disk_.record()->set != nullptr) inherited_ = *disk_.record();
-  // Format 1 has no recovery, so the administrator sets up a new cluster and raises its tokens.
   const lockd::Legacy legacy =
       lockd::recovered_legacy(inherited_.set != nullptr ? inherited_ : *disk_.record(),
                               {clock_ceiling(true_time), lease_limit()});
@@ -414,7 +412,9 @@ void Machine::hear(Duration true_time, const Machine& sender) {
   const Instant now = clock_.at(true_time);
   const lockd::Notice notice = sender.daemon().replica().notice();
   if (sender.cluster_ == cluster_) {
-    life_->daemon->handle_notice(now, *lockd::decode_notice(encode(notice)));
+    const base::Buffer text = encode(notice);
+    observer_.on_bytes(index_, "notice", text);
+    life_->daemon->handle_notice(now, *lockd::decode_notice(text));
   } else {
     const bool of_ancestor = sender.cluster_ == kCluster;
     const base::Buffer text =
@@ -491,6 +491,7 @@ void Machine::connect(Duration true_time, lockd::ConnectionId connection, const 
 
 void Machine::client_bytes(Duration true_time, lockd::ConnectionId connection, base::Bytes bytes) {
   const Instant now = clock_.at(true_time);
+  observer_.on_bytes(index_, "request", bytes);
   while (!bytes.empty()) {
     life_->work.measure(Call::request, [&] {
       bytes = bytes.subspan(life_->daemon->handle_request(now, connection, bytes));
@@ -548,7 +549,7 @@ void Machine::drain(Instant now) {
 
 // Who may be in the ring, and whether it is to form anew; what follows is handed to the daemon too.
 bool Machine::follow_members(Instant now) {
-  if (reads_ < lockd::kFormatOfSets || life_->node.state() == evs::NodeState::left) return false;
+  if (life_->node.state() == evs::NodeState::left) return false;
   if (lockd::MemberSetPtr set = life_->daemon->replica().member_set(); life_->policy_of != set) {
     life_->policy_of = std::move(set);
     const lockd::RingPolicy policy = life_->daemon->ring_policy();
@@ -569,6 +570,7 @@ bool Machine::follow_members(Instant now) {
 }
 
 void Machine::send(evs::net::RecordType type, evs::NodeMask to, base::Bytes text) {
+  observer_.on_bytes(index_, "datagram", text);
   if (!options_.sealed) {
     life_->plain_wire.wrap(text, sealed_);
     return observer_.on_transmit(index_, to, sealed_);
@@ -587,6 +589,7 @@ void Machine::hand_out(lockd::Daemon& daemon) {
     while (auto output = daemon.poll_output()) {
       const lockd::ConnectionId connection = output->connection;
       const std::size_t size = output->bytes.size();
+      observer_.on_bytes(index_, "response", output->bytes);
       observer_.on_output(index_, connection, output->bytes, output->close);
       if (!output->close) daemon.handle_written(connection, size);
     }
@@ -652,7 +655,7 @@ void Machine::drain_into_daemon(Instant now) {
     hand_out(daemon);
     again = follow_members(now) || again;
   }
-  if (auto write = daemon.poll_record_write()) {
+  if (auto write = poll_record_write()) {
     CHECK(!writing_);
     writing_ = std::move(*write);
     observer_.on_record_write(index_, writing_->id);

@@ -32,6 +32,9 @@ class MachineObserver : public virtual lockd::ReplicaObserver {
   virtual void on_last_event(std::size_t node, const evs::Event& event) = 0;  // Of Node::finish().
   virtual void on_table_restored(std::size_t node, const base::Processor& predecessor) = 0;
   virtual void on_record_write(std::size_t node, std::uint64_t id) = 0;
+
+  // The daemon sends, receives or stores these bytes, whose layout other releases rely on.
+  virtual void on_bytes(std::size_t node, const char* kind, base::Bytes bytes) = 0;
   virtual void on_output(std::size_t node, lockd::ConnectionId connection, base::Bytes bytes,
                          bool close) = 0;
 
@@ -107,10 +110,10 @@ class Machine : private evs::TraceSink {
   // While down: `lockd init` records the limit, so that a founding waits for it.
   void record_lease_limit();
 
-  // While down: another version of the daemon.
-  void update(lockd::Format reads) {
-    reads_ = reads;
-    if (installed_ < reads) installed_.reset();
+  // While down: the newest version of the daemon replaces that of the last release.
+  void update() {
+    reads_ = lockd::kNewestFormat;
+    installed_.reset();
   }
   void install_for_next_start(lockd::Format reads) { installed_ = reads; }
   lockd::Format reads() const { return reads_; }
@@ -118,7 +121,7 @@ class Machine : private evs::TraceSink {
     return std::min(reads_, installed_.value_or(reads_)) == lockd::kNewestFormat;
   }
 
-  // An older version ignores the hold.
+  // Only the newest version is given the hold.
   bool holds_format() const { return options_.format_held && !update_confirmed_; }
   void confirm_update(Duration true_time);
 
@@ -196,6 +199,7 @@ class Machine : private evs::TraceSink {
   void record(const evs::TraceRecord& record) override;
   void send(evs::net::RecordType type, evs::NodeMask to, base::Bytes text);
   void drain(Instant now);
+  std::optional<lockd::RecordWrite> poll_record_write();
   void load_table();
   void save_table(Instant now, bool disk_works);
   void hand_out(lockd::Daemon& daemon);

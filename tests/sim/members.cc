@@ -29,12 +29,12 @@ void World::found_before() {
   set->id = 1;
   set->founded = {1, node_id(0), 1};
   const bool by_the_last_version =
-      options_.from_last_format ||
+      options_.updates ||
       (options_.seed % 4 == 0 && !options_.is_focused() && !options_.plan &&
        options_.workload != Workload::http && options_.workload != Workload::storage &&
        options_.workload != Workload::groups && options_.workload != Workload::callers &&
        !options_.recovery.is_on && !options_.has_restarts() && !options_.has_backlogs());
-  set->format = by_the_last_version ? options_.last_format() : lockd::kNewestFormat;
+  set->format = by_the_last_version ? lockd::kOldestFormat : lockd::kNewestFormat;
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     lockd::Member member;
     member.id = node_id(i);
@@ -52,11 +52,12 @@ void World::found_before() {
 }
 
 void World::begin_members() {
-  if (!options_.sets) return;
+  if (!with_daemons()) return;
   drawer_.resize(machines_.size());
-  const bool fresh =
-      options_.change_every > Duration(0) && random_.chance(1, options_.new_uuid ? 2 : 4);
-  if (options_.from_last_format || (!options_.updates && !fresh)) {
+  const bool fresh = options_.change_every > Duration(0) && !options_.format_held &&
+                     random_.chance(1, options_.new_uuid ? 2 : 4);
+  if (fresh) coverage_.add(options_.updates ? "runs.founded_in_update" : "runs.founded");
+  if (!fresh) {
     found_before();
   } else if (options_.lease_limit > Duration(0)) {
     for (auto& machine : machines_) machine->record_lease_limit();
@@ -72,8 +73,7 @@ void World::begin_members() {
 void World::tell_notices() {
   queue_.push(now_ + kNoticeEvery, Happening::notices, 0);
   const auto speaks = [&](std::size_t i) {
-    return machines_[i]->running() && !machines_[i]->paused &&
-           machines_[i]->reads() >= lockd::kFormatOfSets;
+    return machines_[i]->running() && !machines_[i]->paused;
   };
   for (std::size_t from = 0; from < machines_.size(); ++from) {
     for (std::size_t to = 0; to < machines_.size(); ++to) {
@@ -89,7 +89,7 @@ void World::tell_notices() {
 
 // Why nodes do not come together shows in whom each lets in.
 void World::say_notices() {
-  for (const std::size_t node : options_.sets ? running() : std::vector<std::size_t>()) {
+  for (const std::size_t node : with_daemons() ? running() : std::vector<std::size_t>()) {
     const lockd::Notice notice = machines_[node]->daemon().replica().notice();
     std::string text = "knows epoch " + std::to_string(notice.epoch) + " of the cluster " +
                        base::to_string(notice.founded) + (notice.done ? ", done," : "") +
@@ -223,12 +223,9 @@ void World::change_disk(std::size_t node) {
   Machine& machine = *machines_[node];
   if (options_.updates && machine.reads() < lockd::kNewestFormat && random_.chance(1, 2)) {
     coverage_.add("members.updated");
-    const auto versions = static_cast<std::uint64_t>(lockd::kNewestFormat - machine.reads());
-    const auto drawn = static_cast<lockd::Format>(machine.reads() + 1 + random_.below(versions));
-    // Only the newest version is given the hold.
-    machine.update(options_.format_held ? lockd::kNewestFormat : drawn);
+    machine.update();
   }
-  if (machine.reads() < lockd::kFormatOfSets || !random_.chance(1, 2)) return;
+  if (!random_.chance(1, 2)) return;
   if (machine.disk().record()->role == lockd::RecordRole::removed) {
     coverage_.add("members.disk_after_removal");
     machine.new_disk(lockd::RecordRole::amnesiac);
@@ -247,7 +244,7 @@ void World::change_disk(std::size_t node) {
 
 // With a new epoch that nothing disturbed.
 bool World::format_rises() const {
-  if (!options_.sets || partition_lasts_) return false;  // The absent may read less.
+  if (!with_daemons() || partition_lasts_) return false;  // The absent may read less.
   lockd::Format all_read = lockd::kNewestFormat;
   for (const auto& machine : machines_) all_read = std::min(all_read, machine->reads());
   return std::ranges::any_of(resting(), [&](std::size_t i) {
@@ -261,7 +258,7 @@ bool World::records_machines() const {
   return with_daemons() && std::ranges::any_of(resting(), [&](std::size_t i) {
            const lockd::State& table = *machines_[i]->daemon().replica().table();
            const auto machine = table.machines().of(node_id(i));
-           return !table.retaining().empty() && table.has(lockd::feature::machines) &&
+           return !table.retaining().empty() &&
                   (machine.announced.machine == 0 || machine.announced.machine != machine.recorded);
          });
 }
@@ -274,11 +271,6 @@ void World::put_members_right() {
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     Machine& machine = *machines_[i];
     if (!machine.running()) return;
-    if (waits_for_lost_cluster(i)) {
-      crash(i);
-      machine.new_disk(lockd::RecordRole::voter);
-      return restart(i);
-    }
     const bool old = machine.reads() < lockd::kNewestFormat;
     const auto& record = machine.disk().record();
     if (!old && !has_to_found_again(i) && record && record->role != lockd::RecordRole::removed &&
@@ -288,7 +280,7 @@ void World::put_members_right() {
     if (record && record->role == lockd::RecordRole::removed)
       coverage_.add("members.disk_after_removal");
     crash(i);
-    machine.update(lockd::kNewestFormat);
+    machine.update();
     if (has_to_found_again(i)) {
       machine.list(all_listed(options_));
     } else if (!old) {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <iterator>
 
+#include "base/hash.h"
 #include "evs/flight_recorder.h"
 #include "evs/ring.h"
 #include "lockd/replica/ring_message.h"
@@ -191,9 +192,7 @@ void World::on_table_restored(std::size_t node, const base::Processor& predecess
 void World::on_record_write(std::size_t node, std::uint64_t id) {
   if (options_.has_restarts()) temptation_ = 30;
   Duration takes = random_.between(microseconds(100), milliseconds(5));
-  // The first format ends only when all nodes have written in time.
-  const bool slow = options_.slow_disks && !(healed_ && options_.updates);
-  if (slow && (options_.sluggish_disks || random_.chance(1, 3))) {
+  if (options_.slow_disks && (options_.sluggish_disks || random_.chance(1, 3))) {
     coverage_.add("fault.slow_disk");
     takes = random_.between(milliseconds(5), milliseconds(1500));
     say(node, "begins a slow write of " + std::to_string(takes / milliseconds(1)) + " ms");
@@ -201,6 +200,17 @@ void World::on_record_write(std::size_t node, std::uint64_t id) {
   }
   disks_idle_from_ = std::max(disks_idle_from_, now_ + takes);
   queue_.push(now_ + takes, Happening::record_written, node, id);
+}
+
+void World::on_bytes(std::size_t node, const char* kind, base::Bytes bytes) {
+  if (!trace_) return;
+  const Uncounted checking;
+  const std::uint64_t digest = digest_of(bytes);
+  bytes_digest_ = base::mix(bytes_digest_, digest);
+  if (options_.trace_bytes) {
+    say(node, std::string(kind) + " of " + std::to_string(bytes.size()) + " bytes, digest " +
+                  std::to_string(digest));
+  }
 }
 
 void World::on_output(std::size_t node, lockd::ConnectionId connection, base::Bytes bytes,
@@ -250,12 +260,10 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
   told.ring = epoch.ring;
   told.members = members;
   for (const base::Processor& voter : activate.voters) told.voters.push_back(voter.node);
-  if (activate.set) {
-    told.votes_in_all = votes_of(*activate.set);
-    for (const lockd::Member& member : activate.set->members) {
-      const bool voted = std::ranges::find(told.voters, member.id) != told.voters.end();
-      told.votes += voted && !member.joining ? member.votes : 0;
-    }
+  told.votes_in_all = votes_of(*activate.set);
+  for (const lockd::Member& member : activate.set->members) {
+    const bool voted = std::ranges::find(told.voters, member.id) != told.voters.end();
+    told.votes += voted && !member.joining ? member.votes : 0;
   }
   for (const lockd::Departure& departure : activate.departures)
     told.departed.push_back(departure.processor.node);
@@ -280,7 +288,7 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
   check_format_hold();
   lock_checker_.activated(now_, machines_[acting_]->processor(), configuration.kind, told);
   say(acting_, "ACTIVATE epoch " + std::to_string(epoch.number) + " in format " +
-                   std::to_string(activate.set ? activate.set->format : lockd::kFormatOfLists) +
+                   std::to_string(activate.set->format) +
                    (told.cold ? " cold"
                               : " with the table of epoch " + std::to_string(told.donor_epoch) +
                                     " at " + base::to_string(told.donor)));
@@ -464,8 +472,6 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
       say(acting_,
           "session " + std::to_string(base::value(session)) + " is at " + base::to_string(daemon));
   }
-  for (const base::Processor& gone : state.lockspaces().gone()) told.failed.push_back(gone);
-  if (state.membership() != nullptr) told.format = state.membership()->in_force->format;
   if (options_.barrier_clients > 0) {
     for (const lockd::Effect& effect : effects) {
       const auto* opened = std::get_if<lockd::BarrierOpened>(&effect);

@@ -52,7 +52,7 @@ void ProcessPlay::act(Duration now, std::size_t node, Machine& machine) {
     const auto query = process.wire.enter({0, *process.group, process.pid, "", ""});
     say(now, process, machine);
     if (!processes_.contains(connection) || !process.wire.denial(*query)) return;
-    checker_.dies(process.pid);  // The cluster has old members.
+    checker_.dies(process.pid);  // The node has no member set yet.
     process.group.reset();
     return;
   }

@@ -119,7 +119,6 @@ void read_effects(const Reader& command, const lockd::Effects& effects, OrderedB
 // What is there after it.
 void read_state(const lockd::State& state, OrderedBarriers& out) {
   const barrier::Table& barriers = state.barriers();
-  out.tells_late = state.has(base::feature::shares);
   std::set<barrier::OutcomeKey> kept;
   for (const base::SessionId session : barriers.sessions()) {
     for (const barrier::Standing& standing : barriers.standing_of(session)) {

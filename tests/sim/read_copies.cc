@@ -10,8 +10,6 @@ OrderedCopies::Cause cause_of(lockd::UpdateCopies::Cause cause) {
       return OrderedCopies::Cause::given_up;
     case lockd::UpdateCopies::Cause::node_removed:
       return OrderedCopies::Cause::node_removed;
-    case lockd::UpdateCopies::Cause::old_library:
-      return OrderedCopies::Cause::old_library;
     default:
       return OrderedCopies::Cause::exited;
   }

@@ -34,7 +34,7 @@ void World::install_machine(std::size_t node) {
                        NoteFiles::Descriptor file) {
     const auto number = static_cast<std::uint64_t>(connection);
     Client& client = *clients_[*connections_[number]];
-    if (client.connection == number && client.is_current() && !client.outlives_socket()) {
+    if (client.connection == number && !client.outlives_socket()) {
       client.passed_notes[name] = std::move(file);
     } else {
       hardware_[client.machine()].may_need_reboot = true;

@@ -39,12 +39,9 @@ void draw_clocks(RunOptions& o, base::Random& random) {
   if (random.chance(1, 3)) o.lease_margin = o.lease / 10;
 }
 
-// Half of the broad runs are of clusters that use the first format, as those of older versions do.
 void draw_members(RunOptions& o, base::Random& random) {
-  o.sets = o.with_daemons() && random.chance(1, 2);
-  if (!o.sets || o.faultless || random.chance(1, 3)) return;
-  o.updates = random.chance(1, 2);
-  o.from_last_format = o.updates && random.chance(1, 2);
+  if (!o.with_daemons() || o.faultless || random.chance(1, 2)) return;
+  o.updates = random.chance(1, 3);
   o.change_every = random.between(milliseconds(100), milliseconds(1500));
 }
 
@@ -59,7 +56,7 @@ void draw_agents(RunOptions& o) {
 // Likewise.
 void draw_processes(RunOptions& o) {
   base::Random random(o.seed ^ 0x70726f636573u);
-  o.processes = o.sets && random.chance(1, 3);
+  o.processes = o.with_daemons() && random.chance(1, 3);
 }
 
 // Likewise. The members are near, so the floor stays with the token.
@@ -105,7 +102,6 @@ std::string text_of(const Traffic& traffic) {
   text += traffic.alone ? " alone" : "";
   text += traffic.brief ? " brief" : "";
   text += traffic.gateways ? " gateways" : "";
-  text += traffic.old_libraries ? " old-libraries" : "";
   text += traffic.slots ? " slots" : "";
   text += traffic.holds ? " holds" : "";
   text += traffic.ranges ? " ranges" : "";
@@ -175,9 +171,9 @@ RunOptions draw(std::uint64_t seed, base::Random& random) {
   if (barriers) o.barrier_clients = random.between(std::uint64_t{2}, std::uint64_t{6});
   o.nonsense = random.chance(1, 4);
   draw_members(o, random);
-  o.traffic.own = o.sets && random.chance(3, 4);
+  o.traffic.own = o.with_daemons() && random.chance(1, 2);
   o.floor_moves = random.chance(1, 2);
-  o.traffic.slots = o.sets && random.chance(1, 2);
+  o.traffic.slots = o.with_daemons() && random.chance(1, 2);
   o.wrong_files = o.change_every > Duration(0) && random.chance(2, 3);
   o.traffic.alone = o.traffic.own && random.chance(1, 2);
   o.lone_sender = !o.faultless && o.nodes <= 5 && random.chance(1, 10);
@@ -185,9 +181,9 @@ RunOptions draw(std::uint64_t seed, base::Random& random) {
   draw_agents(o);
   draw_processes(o);
   draw_turns(o);
-  o.aimed_faults = o.sets && !o.faultless && random.chance(3, 4);
+  o.aimed_faults = o.with_daemons() && !o.faultless && random.chance(3, 4);
   o.disk_errors = o.with_daemons() && !o.faultless && random.chance(1, 8);
-  if (o.sets && !o.faultless) add_traits(o, random, 2, 1);
+  if (o.with_daemons() && !o.faultless) add_traits(o, random, 2, 1);
   return o;
 }
 
@@ -197,7 +193,6 @@ RunOptions draw_focused(std::uint64_t seed, base::Random& random) {
   o.seed = seed;
   o.workload = Workload::focused;
   o.sealed = false;
-  o.sets = true;
   o.nodes = random.chance(3, 4) ? 3 : 2 + random.below(4);
   o.clients = 3 + random.below(3);
   o.faulty_time = random.between(milliseconds(2000), milliseconds(4000));
@@ -250,7 +245,7 @@ RunOptions draw_planned(std::uint64_t seed, Workload workload, base::Random& ran
   o.nodes = o.plan->nodes();
   o.witness = o.plan->promise.witnesses != 0;
   o.faulty_time = o.plan->promise.until;
-  o.sets = o.floor_moves = true;
+  o.floor_moves = true;
   o.sealed = workload != Workload::links && random.chance(1, 8);
   o.delay_min = o.plan->delay + random.between(microseconds(30), microseconds(200));
   o.delay_max = o.delay_min + random.between(microseconds(0), microseconds(300));
@@ -289,7 +284,7 @@ void draw_disaster(RunOptions& o, base::Random& random) {
 // These come from a stream of their own, so that they do not change what else a seed draws.
 void draw_administration(RunOptions& o) {
   base::Random random(o.seed ^ 0x61646d696eu);
-  if (!o.sets) return;
+  if (!o.with_daemons()) return;
   const bool calm = o.disaster == Disaster::none;
   if (!calm || random.chance(1, 2))
     o.wall_clocks = calm && random.chance(1, 2) ? WallClocks::wrong : WallClocks::correct;
@@ -319,11 +314,9 @@ void draw_faults_for_leases(RunOptions& o, base::Random& random) {
 void draw_leases(RunOptions& o) {
   base::Random random(o.seed ^ 0x6c6561736573u);
   if (!o.with_daemons()) return;
-  const bool long_leases = random.chance(o.from_last_format ? 8 : o.sets ? 4 : 1, 12);
-  if (o.sets && o.clients > 1 && random.chance(long_leases ? 5 : 1, 12))
+  const bool long_leases = random.chance(o.updates ? 2 : 1, 3);
+  if (o.clients > 1 && random.chance(long_leases ? 5 : 1, 12))
     o.revoke_every = random.between(milliseconds(100), milliseconds(800));
-  // Revocations work only after the update.
-  if (o.revoke_every > Duration(0) && o.from_last_format) o.faulty_time = milliseconds(8000);
   // These would seldom meet a revocation by chance.
   if (o.revoke_every > Duration(0) && o.is_focused() && random.chance(1, 3)) {
     o.traffic.holds |= !o.poor_clock;
@@ -333,7 +326,7 @@ void draw_leases(RunOptions& o) {
   if (!long_leases) return;
   o.lease_limit = std::min<Duration>(random.between(2 * o.lease, 4 * o.lease), milliseconds(3000));
   if (random.chance(1, 3)) o.longer_node_lease = random.between(o.lease * 5 / 4, 2 * o.lease);
-  o.new_uuid = o.sets && random.chance(1, 2);
+  o.new_uuid = random.chance(1, 2);
   if (!o.faultless) draw_faults_for_leases(o, random);
 }
 
@@ -342,14 +335,13 @@ void reconcile(RunOptions& o) {
   // The others have to be a majority. People who change members lose one disk at a time.
   if (o.nodes < 3) o.witness = o.disk_loss = false;
   if (o.change_every > Duration(0)) o.disk_loss = false;
-  if (o.updates) o.wrong_files = false;  // In the first format the files have to be equal.
   if (o.updates) {
     // A rolling update needs time, and so does what follows it.
     o.change_every = std::min<Duration>(o.change_every, milliseconds(300));
     o.faulty_time = std::max<Duration>(o.faulty_time, milliseconds(4000));
   }
-  // Locks are lent only after the update, so a liar needs a longer run to meet one.
-  if (o.updates && o.from_last_format && o.seed % 3 == 0) {
+  // A liar would seldom meet a lent lock amid the faults of an update.
+  if (o.updates && o.seed % 6 == 0) {
     o.liars = o.traffic.own = o.traffic.alone = o.traffic.brief = true;
     o.faulty_time = milliseconds(8000);
   }
@@ -370,7 +362,7 @@ void set_workload(RunOptions& o, Workload other) {
   }
   o.workload = other;
   if (!o.with_daemons()) {
-    o.sets = o.updates = false;
+    o.updates = false;
     o.change_every = o.rule_change_every = Duration(0);
     o.agents = 0;
     o.processes = o.liars = false;
@@ -387,19 +379,21 @@ void draw_http_faults(RunOptions& o, base::Random& random) {
     http.client_fault_every = random.between(milliseconds(500), milliseconds(4000));
 }
 
-// Adds HTTP sessions to a run of another workload that has or reaches today's format.
+// Adds HTTP sessions to a run of another workload.
 RunOptions draw_http(std::uint64_t seed) {
   base::Random random(seed ^ 0x68747470u);
   const Workload basis = random.chance(3, 4)   ? Workload::focused
                          : random.chance(2, 3) ? Workload::cluster
                                                : Workload::disaster;
   RunOptions o;
-  while (!o.sets) o = RunOptions::from_seed(random.u64(), basis);
+  do {
+    o = RunOptions::from_seed(random.u64(), basis);
+  } while (o.nodes > kNodesWithDaemonsMax);
   o.seed = seed;
   o.workload = Workload::http;
-  // Such a run can begin in an older format, which rises only when all nodes meet.
+  // Such a run can begin with a founding, for which all nodes have to meet.
   if (o.change_every > Duration(0)) o.core = false;
-  o.faulty_time += milliseconds(o.updates ? 3000 : 1000);
+  o.faulty_time += milliseconds(1000);
   o.http.clients = 1 + random.below(4);
   if (random.chance(5, 6)) o.http.repetition = static_cast<std::uint32_t>(random.below(400));
   o.traffic.holds |= !o.poor_clock && random.chance(1, 4);
@@ -446,7 +440,7 @@ RunOptions draw_storage(std::uint64_t seed) {
       o.storage.marks.push_back({name, random.chance(1, 2), random.chance(1, 2)});
   }
   for (base::RetainingLockspace& mark : o.storage.marks)
-    mark.exceptions = mark.dead_writers && !o.updates && seed % 3 != 0;
+    mark.exceptions = mark.dead_writers && seed % 3 != 0;
   // A disaster preserves only the marks that all records have. A new mark needs a new ring.
   const bool marked_before = o.faultless || o.disaster != Disaster::none ||
                              (o.change_every == Duration(0) && random.chance(1, 3));
@@ -461,7 +455,7 @@ RunOptions draw_recovery(std::uint64_t seed) {
   RunOptions o;
   do {
     o = RunOptions::from_seed(random.u64(), Workload::focused);
-  } while (o.nodes < 3 || o.changes() || o.updates || o.limits || o.liars || o.many_holders > 0);
+  } while (o.nodes < 3 || o.changes() || o.limits || o.liars || o.many_holders > 0);
   o.seed = seed;
   o.workload = Workload::recovery;
   o.faulty_time += milliseconds(3000);
@@ -478,7 +472,7 @@ RunOptions draw_recovery(std::uint64_t seed) {
   recovery.is_on = o.traffic.retention = true;
   recovery.fault_every = random.between(milliseconds(700), milliseconds(3000));
   recovery.is_unattended = o.traffic.only_aborts = random.chance(1, 2);
-  recovery.is_orderly = o.traffic.only_current = recovery.is_unattended && random.chance(1, 2);
+  recovery.is_orderly = recovery.is_unattended && random.chance(1, 2);
   recovery.loses_notes = !recovery.is_orderly && random.chance(1, 2);
   recovery.replaces_machines = !recovery.is_unattended && random.chance(2, 3);
   recovery.lacks_machine_id = !recovery.is_unattended && random.chance(1, 3);
@@ -514,8 +508,7 @@ RunOptions draw_recovery(std::uint64_t seed) {
 RunOptions draw_updates(std::uint64_t seed) {
   base::Random random(seed ^ 0x75706461746573u);
   RunOptions o;
-  while (!o.updates || !o.from_last_format || o.nodes > 5)
-    o = RunOptions::from_seed(random.u64(), Workload::cluster);
+  while (!o.updates || o.nodes > 5) o = RunOptions::from_seed(random.u64(), Workload::cluster);
   o.seed = seed;
   o.workload = Workload::updates;
   o.format_held = true;
@@ -544,7 +537,7 @@ RunOptions draw_restarts(std::uint64_t seed) {
   do {
     o = RunOptions::from_seed(random.u64(), basis);
   } while (o.faultless || o.disaster != (restores ? Disaster::restore : Disaster::none) ||
-           (orderly && (o.changes() || o.updates)));
+           (orderly && o.changes()));
   o.seed = seed;
   o.workload = Workload::restarts;
   o.restarts.every = random.between(milliseconds(200), milliseconds(1200));
@@ -593,7 +586,7 @@ RunOptions draw_loads(std::uint64_t seed) {
   RunOptions o;
   do {
     o = random.chance(1, 4) ? draw_backlogs(random.u64()) : draw_basis(random);
-  } while (!o.sets || o.updates || o.nodes < 3 || o.many_holders > 0 || o.small_windows);
+  } while (o.nodes < 3 || o.many_holders > 0 || o.small_windows);
   o.chunk_bytes = 2 + random.below(14);
   o.faulty_time += milliseconds(2000);
   if (o.pause_every == Duration(0) && !o.restarts.orderly)
@@ -616,11 +609,11 @@ RunOptions draw_callers(std::uint64_t seed) {
   base::Random random(seed ^ 0x746f6b656e73u);
   const Workload basis = random.chance(2, 3) ? Workload::focused : Workload::disaster;
   RunOptions o;
-  while (!o.sets || o.wrong_files || o.faultless || o.clocks == Clocks::astray ||
-         o.disaster == Disaster::restore || o.rules || o.limits || o.liars ||
-         o.lease_limit > Duration(0) || o.revoke_every > Duration(0)) {
+  do {
     o = RunOptions::from_seed(random.u64(), basis);
-  }
+  } while (o.wrong_files || o.faultless || o.clocks == Clocks::astray ||
+           o.disaster == Disaster::restore || o.rules || o.limits || o.liars ||
+           o.lease_limit > Duration(0) || o.revoke_every > Duration(0));
   o.seed = seed;
   o.workload = Workload::callers;
   o.clients = 1;
@@ -639,11 +632,11 @@ RunOptions draw_groups(std::uint64_t seed) {
   const Workload basis = random.chance(7, 8) ? Workload::focused : Workload::cluster;
   const bool has_churn = seed % 4 == 1;
   RunOptions o;
-  while (!o.sets || o.nodes > 5 || o.rules || o.limits || o.liars || o.wrong_files || o.faultless ||
-         o.lease_limit > Duration(0) || o.revoke_every > Duration(0) ||
-         (has_churn && (o.nodes != 3 || o.updates || o.changes()))) {
+  do {
     o = RunOptions::from_seed(random.u64(), basis);
-  }
+  } while (o.nodes > 5 || o.rules || o.limits || o.liars || o.wrong_files || o.faultless ||
+           o.lease_limit > Duration(0) || o.revoke_every > Duration(0) ||
+           (has_churn && (o.nodes != 3 || o.changes())));
   o.seed = seed;
   o.workload = Workload::groups;
   o.clients = 1;
@@ -682,8 +675,8 @@ RunOptions draw_ballast(std::uint64_t seed) {
   RunOptions o;
   do {
     o = random.chance(1, 8) ? draw_groups(random.u64()) : draw_basis(random);
-  } while (!o.sets || o.updates || o.nodes > 4 || o.limits || o.many_holders > 0 ||
-           o.small_windows || o.sluggish_disks || o.delay_max > milliseconds(3));
+  } while (o.updates || o.nodes > 4 || o.limits || o.many_holders > 0 || o.small_windows ||
+           o.sluggish_disks || o.delay_max > milliseconds(3));
   o.has_ballast = true;
   o.faulty_time += milliseconds(3000);
   return o;
@@ -774,7 +767,7 @@ std::string RunOptions::to_string() const {
     text += lost_results ? " lost-results" : "";
     text += nonsense ? " nonsense" : "";
     text += lease_margin > Duration(0) ? " margin" : "";
-    text += from_last_format ? " updates-from-last" : updates ? " updates" : sets ? " sets" : "";
+    text += updates ? " updates" : "";
     text += disk_errors ? " disk-errors" : "";
     text += aimed_faults ? " aimed-faults" : "";
     text += rules ? " rules" : users ? " users" : "";

@@ -11,7 +11,6 @@
 #include <string>
 #include <vector>
 
-#include "base/features.h"
 #include "base/retention.h"
 #include "base/time.h"
 #include "tests/sim/fault_plan.h"
@@ -24,7 +23,7 @@ enum class Workload : std::uint8_t {
   cluster,   // Whole daemons, with clients that take locks; in some runs others are at barriers.
   barriers,  // Whole daemons, with clients at barriers alone.
   members,   // As `cluster`, but each run changes members and has locks that earn rights.
-  focused,   // A small cluster of today's format with a few features and faults (traits.h).
+  focused,   // A small cluster with a few features and faults (traits.h).
   disaster,  // As `focused`, but the majority is lost, or all disks are restored from snapshots.
   http,      // As `focused`, `cluster` or `disaster`, with HTTP sessions beside the other clients.
   storage,   // As `http` or its basis, with retaining lockspaces and byte ranges.
@@ -66,21 +65,19 @@ struct Traffic {
   bool force = false;         // What waits is released by force.
   bool time_outs = false;     // Who has waited too long asks again, at once.
   bool own = false;           // Mostly one that a machine has for itself, and for a moment.
-  bool alone = false;     // With `own`: each client has such a lock, and asks for one at a time.
-  bool brief = false;     // With `own`: such a lock is seldom held for long, so it stays cached.
-  bool gateways = false;  // Some clients are gateways, or connect through a forwarding process.
-  bool old_libraries = false;   // Most clients, not only a few, act as an older library does.
-  bool slots = false;           // Semaphores, also within transactions.
-  bool holds = false;           // Some holders ask for a minimum hold.
-  bool good_clocks = true;      // All clocks are within the drift, so a hold has to last its time.
-  bool writers = false;         // Clients ask for an exclusive lock on the name that others hoard.
+  bool alone = false;       // With `own`: each client has such a lock, and asks for one at a time.
+  bool brief = false;       // With `own`: such a lock is seldom held for long, so it stays cached.
+  bool gateways = false;    // Some clients are gateways, or connect through a forwarding process.
+  bool slots = false;       // Semaphores, also within transactions.
+  bool holds = false;       // Some holders ask for a minimum hold.
+  bool good_clocks = true;  // All clocks are within the drift, so a hold has to last its time.
+  bool writers = false;     // Clients ask for an exclusive lock on the name that others hoard.
   bool large_requests = false;  // Some requests of a probe fill a datagram.
-  bool ranges = false;          // Clients with the current library lock byte ranges.
-  bool retention = false;     // Lockspaces are marked, and some libraries are too old to know that.
-  bool abandons = false;      // Some releases ask for the lock to be retained.
-  bool only_aborts = false;   // With `abandons`: the work under such a lock has always stopped.
-  bool only_current = false;  // All clients have the current library.
-  bool lingers = false;       // Some locks are held for seconds, so that faults hit their holders.
+  bool ranges = false;          // Clients lock byte ranges.
+  bool retention = false;       // Lockspaces are marked.
+  bool abandons = false;        // Some releases ask for the lock to be retained.
+  bool only_aborts = false;     // With `abandons`: the work under such a lock has always stopped.
+  bool lingers = false;  // Some locks are held for seconds, so that faults hit their holders.
 
   bool plain() const {
     return !modes && !values && !cached && !transactions && !several && !orphans && !lockspaces &&
@@ -220,12 +217,11 @@ struct RunOptions {
   bool disk_loss = false;       // The first node that crashes comes back without a record.
   std::size_t clients = 0;      // In all, spread over the machines.
 
-  // The cluster has member sets, and people change them this often; zero: never. In some runs it
-  // begins with older versions, which are updated one by one.
-  bool sets = false;
+  // The daemons are those of the last release at first, and are updated one by one.
   bool updates = false;
-  bool from_last_format = false;  // The updates begin at last_format(), not at the first one.
-  bool format_held = false;       // All nodes begin with a hold.
+  bool format_held = false;  // All nodes begin with a hold.
+
+  // People change the members this often; zero: never.
   Duration change_every{};
   bool wrong_files = false;  // They also put wrong files on machines.
 
@@ -270,6 +266,7 @@ struct RunOptions {
 
   // The trace of a run with a plan leaves out messages and locks unless this is set.
   bool trace_traffic = false;
+  bool trace_bytes = false;  // The trace has a line for each datagram, frame and write.
 
   // Our own reasoning is checked too; switched off where a planted bug is to be found by a judge.
   bool check_invariants = true;
@@ -280,11 +277,7 @@ struct RunOptions {
   bool with_daemons() const { return workload != Workload::ring; }
   bool has_restarts() const { return restarts.every > Duration(0); }
   bool has_backlogs() const { return backlogs.longest_step > Duration(0); }
-  // The format of one of the last two releases.
-  base::Format last_format() const {
-    return static_cast<base::Format>(base::kNewestFormat - 1 - seed / 5 % 2);
-  }
-  // Daemons decide this themselves, by the format of the cluster.
+  // Daemons decide this themselves.
   bool ring_heartbeats() const { return !with_daemons() && seed / 4 % 4 != 0; }
   // Whether the member set changes. Access rules are a part of it.
   bool changes() const {

@@ -25,11 +25,13 @@ void print_coverage(const sim::Coverage& coverage) {
   }
 }
 
-int replay(std::uint64_t seed, const sim::RunnerOptions& runner, bool trace, bool traffic) {
+int replay(std::uint64_t seed, const sim::RunnerOptions& runner, bool trace, bool traffic,
+           bool bytes) {
   sim::RunOptions options = sim::RunOptions::from_seed(seed, runner.workload);
   options.check_invariants = !runner.judged_only;
   options.trace_traffic = traffic;
-  const sim::RunResult result = sim::World(options, trace || traffic).run();
+  options.trace_bytes = bytes;
+  const sim::RunResult result = sim::World(options, trace || traffic || bytes).run();
   std::printf("%s\n", options.to_string().c_str());
   print_coverage(result.coverage);
   for (const sim::Violation& violation : result.violations) {
@@ -96,6 +98,7 @@ int main(int argc, char** argv) {
   sim::RunnerOptions options;
   bool trace = false;
   bool trace_traffic = false;
+  bool trace_bytes = false;
   bool list = false;
   bool pairs = false;
   auto* one = app.add_option("--seed", seed, "Run this one seed");
@@ -103,6 +106,8 @@ int main(int argc, char** argv) {
   app.add_flag("--trace", trace, "With --seed: print what happens");
   app.add_flag("--trace-traffic", trace_traffic,
                "Like --trace, with messages and locks also in runs with sick nodes");
+  app.add_flag("--trace-bytes", trace_bytes,
+               "Like --trace, with a digest of each datagram, client frame and write");
   app.add_flag("--pairs", pairs,
                "With --seeds: count the runs in which two features or faults met");
   app.add_option("--jobs", options.jobs, "Worker processes")->check(CLI::Range(1u, 64u));
@@ -190,7 +195,7 @@ int main(int argc, char** argv) {
     options.judged_only = true;
     if (seeds.empty() && one->empty()) seeds = "1-6000";
   }
-  if (!one->empty()) return replay(seed, options, trace, trace_traffic);
+  if (!one->empty()) return replay(seed, options, trace, trace_traffic, trace_bytes);
   sim::SeedRange range;
   unsigned long long first = 0;
   unsigned long long last = 0;

@@ -50,12 +50,12 @@ NAMED_COUNTERS = [
     "members.removed_in_partition", "clocks.at_bound", "clocks.one_far", "clocks.astray",
     "members.added", "members.removed", "members.replaced", "members.weighed", "members.refused",
     "members.changes_in_force", "members.disk_lost", "members.old_disk_back", "members.disk_after_removal",
-    "members.updated", "undisturbed.healed", "undisturbed.from_the_start",
+    "members.updated", "runs.founded", "runs.founded_in_update", "undisturbed.healed", "undisturbed.from_the_start",
     "disaster.restored", "disaster.refused", "disaster.recovered", "disaster.second_refused", "disaster.second_recovered",
     "tokens.raised", "tokens.cache_limited", "clocks.one_poor", "clocks.wrong_time", "agents.dismissed",
     "leases.long", "leases.long_behind_agent", "leases.lowered", "leases.raised", "leases.refused",
     "leases.limit_raised", "leases.limit_lowered", "leases.long_cold_start", "leases.new_uuid_founding",
-    "leases.after_update", "revoke.running_holder", "revoke.absent_holder", "revoke.orphan_lock", "revoke.minimum_hold",
+    "revoke.running_holder", "revoke.absent_holder", "revoke.orphan_lock", "revoke.minimum_hold",
     "revoke.repeated", "revoke.late", "revoke.needs_force", "revoke.cached_lock", "revoke.by_user",
     "revoke.holder_failed",
 ]
@@ -86,7 +86,7 @@ OUTAGE_COUNTERS = ["plan.long_absence", "plan.lost_quorum", "plan.changing_limit
 HTTP_COUNTERS = [
     "http.request_lost", "http.response_lost", "http.repeated", "http.late", "http.very_late", "http.server_killed",
     "http.server_frozen", "http.beside_agent", "http.client_pause", "http.client_death", "http.session_lost",
-    "http.open.unsupported", "http.after_update", "http.renew", "http.close", "http.expired", "http.expired_revoked",
+    "http.renew", "http.close", "http.expired", "http.expired_revoked",
     "http.gone", "http.foreign", "http.grants", "http.try_meets_cached_lock", "http.poll.granted", "http.poll.wanted",
     "http.operate.waiting", "http.operate.busy", "http.operate.retry", "http.operate.kept", "http.operate.released",
     "http.operate.conflict", "http.operate.denied", "http.operate.gone", "http.operate.invalid", "http.operate.limit",
@@ -97,7 +97,7 @@ STORAGE_COUNTERS = [
     "failure.fenced", "failure.holder_stopped", "failure.tokens_checked", "storage.marked_while_cached",
     "storage.mark_pending", "storage.node_fenced", "storage.agent_fenced", "storage.adopted", "storage.repairer_died",
     "storage.recovery_grants", "storage.cold_start_recovered", "storage.range_retained", "ranges.grants",
-    "ranges.multiple_grants", "ranges.changed", "client.old_library_grants", "client.persistent_grants",
+    "ranges.multiple_grants", "ranges.changed", "client.persistent_grants",
     "http.session_lost", "fault.blackout", "disaster.restored", "disaster.recovered", "members.updated",
 ]
 CALLER_COUNTERS = [f"callers.{name}" for name in (
@@ -115,13 +115,13 @@ BALLAST_COUNTERS = ["backlogs.short", "replica.snapshots_loaded", "replica.orpha
 BACKLOG_COUNTERS = ["backlogs.short", "backlogs.congested", "replica.saved_tables_used", "replica.snapshots_loaded"]
 GROUP_COUNTERS = [f"groups.{name}" for name in (
     "transfers", "several_windows", "donor_replaced", "load_repeated", "merges", "rejoins", "state_brought_back",
-    "superseded_state_revived", "marked_after_split", "choice_timed_out", "chosen_by.rank", "chosen_by.quorum",
-    "chosen_by.messages", "chosen_by.size", "confirmed", "transitional", "direct", "direct_postponed", "no_such_member",
+    "superseded_state_revived", "marked_after_split", "choice_timed_out",
+    "confirmed", "transitional", "direct", "direct_postponed", "no_such_member",
     "event.undeliverable", "event.unknown_outcome", "behind_agent", "old_style_views", "from_non_member",
     "stopped_reading", "daemon_hangs", "save_failed", "save_timed_out", "end.left", "end.disconnected", "end.too_slow",
     "end.save_failed", "end.load_failed", "end.load_timed_out", "end.rank_timed_out", "end.no_answer", "end.no_state",
     "marked_while_tentative", "marked_without_grant", "grants", "refusals", "confirmed_under_grant", "may_have_lost",
-    "loss_reported", "write_overruled", "cold_start_with_keepers", "reboots", "record_dropped", "entry.exited",
+    "loss_reported", "write_overruled", "cold_start_with_keepers", "reboots", "entry.exited",
     "entry.given_up", "entry.given_up_by_member", "end.no_grant", "final_newcomer",
 )]
 

@@ -62,7 +62,7 @@ std::size_t three_or_five(base::Random& random) {
   return 3 + 2 * random.below(2);
 }
 
-// A node wakes from a pause and reads old Joins, in a cluster that has no heartbeats yet.
+// A node wakes from a pause and reads old Joins, in a cluster that has no heartbeats.
 FaultPlan wakes_up(base::Random& random) {
   Stage stage(random, "wakes_up", three_or_five(random), seconds(5));
   stage.plan.heartbeats = false;

@@ -13,11 +13,8 @@ namespace sim {
 std::unique_ptr<Client> World::new_repairer(std::size_t node) {
   // Deadlocks between transactions are detected only if all requests have owners.
   const Traffic traffic{.transactions = options_.traffic.transactions};
-  std::unique_ptr<Client> client;
-  while (!client || !client->is_current()) {
-    client = std::make_unique<Client>(node, machines_[node]->clock(), random_.fork(), lock_checker_,
-                                      resources_, traffic, ++clients_made_);
-  }
+  auto client = std::make_unique<Client>(node, machines_[node]->clock(), random_.fork(),
+                                         lock_checker_, resources_, traffic, ++clients_made_);
   client->recovery_pace = options_.storage.recovery_pace;
   client->host = host_of(node);
   client->is_unattended = options_.recovery.is_unattended;
@@ -163,8 +160,7 @@ OrderedRetention World::read_retention(const lockd::Command::Body* command,
   }
   for (const base::RetainingLockspace& mark : options_.storage.marks) {
     retention.lockspaces.push_back(mark.name);
-    if (state.has(lockd::feature::whole_failures) &&
-        state.find_retaining(base::bytes_of(mark.name)) != nullptr)
+    if (state.find_retaining(base::bytes_of(mark.name)) != nullptr)
       retention.repaired_first.push_back(mark.name);
     const auto cold = state.cold_failure_of(base::bytes_of(mark.name));
     if (!cold) continue;

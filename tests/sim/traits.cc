@@ -65,7 +65,7 @@ void with_tiny_limits(RunOptions& o, Random& random) {
   o.users = true;
   o.limits = {2 + random.below(3), 2 + random.below(3),
               random.chance(1, 3) ? 8 + random.below(16) : 0};
-  // From format 12 on, only the table and a user's share of it limit a session.
+  // Only the table and a user's share of it limit a session.
   if (o.limits->locks == 0) o.limits->locks = 4 * o.limits->locks_per_session;
   o.purge_step = 1 + random.below(3);
 }
@@ -83,7 +83,7 @@ void with_many_holders(RunOptions& o, Random& random) {
 
 void with_quick_update(RunOptions& o, Random& random) {
   with_member_changes(o, random);
-  o.updates = o.from_last_format = o.quick_restarts = true;
+  o.updates = o.quick_restarts = true;
 }
 
 constexpr Trait kTraits[] = {
@@ -114,13 +114,6 @@ constexpr Trait kTraits[] = {
      [](RunOptions& o, Random& random) {
        o.traffic.gateways = true;
        with_client_faults(o, random);
-     }},
-    {kFeature, "old_libraries", "client.old_library_grants",
-     [](RunOptions& o, Random& random) {
-       // They differ from today's library when a lock is lost, and the margin counts.
-       o.traffic.old_libraries = true;
-       o.lease_margin = o.lease / 5;
-       o.pause_every = every(random, 300, 1000);
      }},
     {kFeature, "witness", "runs.with_witness", [](RunOptions& o, Random&) { o.witness = true; }},
     {kFeature, "users", "client.user_grants", [](RunOptions& o, Random&) { o.users = true; }},
@@ -199,7 +192,6 @@ constexpr Trait kTraits[] = {
 static_assert(std::size(kTraits) <= 8 * sizeof(TraitSet));
 
 constexpr std::pair<std::string_view, std::string_view> kImpossiblePairs[] = {
-    {"updates", "wrong_files"},       // In the first format the files of all nodes must be equal.
     {"tiny_limits", "many_holders"},  // A session with room for four locks cannot hold many.
     {"transactions", "grant_notes"},  // Deadlock detection ignores ALTPR and ALTCW requests.
 };

@@ -180,6 +180,7 @@ RunResult World::run() {
     barrier_checker_.settled(now_);
   }
   if (!rested) say_notices();
+  say(0, "the digest of all bytes is " + std::to_string(bytes_digest_));
   std::vector<Violation> found = std::move(violations_);
   for (Violation& violation : barrier_checker_.violations()) found.push_back(std::move(violation));
   for (Violation& violation : lock_checker_.finish()) found.push_back(std::move(violation));
@@ -235,7 +236,6 @@ void World::collect_coverage() {
   if (options_.sealed) coverage_.add("runs.sealed");
   if (options_.workload == Workload::focused) coverage_.add("runs.focused");
   if (with_daemons() && options_.witness) coverage_.add("runs.with_witness");
-  if (options_.sets) coverage_.add("runs.with_rights");
   if (options_.change_every > Duration(0)) coverage_.add("runs.with_member_changes");
   if (coverage_.counts().contains("http.open")) coverage_.add("runs.with_http_sessions");
   if (options_.nodes > 8) coverage_.add("size.over_8");
@@ -325,7 +325,6 @@ void World::count(const Client& client) {
   coverage_.add(client.counters);
   coverage_.add("client.grants", client.grants);
   if (client.is_gateway()) coverage_.add("client.gateway_grants", client.grants);
-  if (client.is_old()) coverage_.add("client.old_library_grants", client.grants);
   if (client.uid != 0) coverage_.add("client.user_grants", client.grants);
   coverage_.add("client.losses", client.losses);
   coverage_.add("client.conversions", client.conversions);

@@ -147,7 +147,6 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void tell_notices();
   void say_notices();
   bool has_to_found_again(std::size_t node) const;
-  bool waits_for_lost_cluster(std::size_t node) const;
   void crash_for_disk();
   bool update_one();
   bool undo_or_confirm_update();
@@ -359,6 +358,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void on_last_event(std::size_t node, const evs::Event& event) override;
   void on_table_restored(std::size_t node, const base::Processor& predecessor) override;
   void on_record_write(std::size_t node, std::uint64_t id) override;
+  void on_bytes(std::size_t node, const char* kind, base::Bytes bytes) override;
   bool on_places(lockd::ConnectionId connection,
                  std::shared_ptr<liblock::protocol::LentPlaces> places) override;
   void on_output(std::size_t node, lockd::ConnectionId connection, base::Bytes bytes,
@@ -408,7 +408,6 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   base::Random leases_random_;
   std::map<base::SessionId, Duration> asked_leases_;
   std::map<std::uint64_t, Duration> limits_by_epoch_;
-  bool had_shared_lease_ = false;  // An epoch had a format without leases per session.
   std::vector<liblock::operations::Revoke> revocations_;
   std::vector<liblock::operations::ConfirmFencing> fencings_;
   std::vector<Hardware> hardware_;
@@ -471,6 +470,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   std::vector<Violation> violations_;
   Coverage coverage_;
   std::uint64_t events_ = 0;
+  std::uint64_t bytes_digest_ = 0;  // Of all that on_bytes() was given, if there is a trace.
 };
 
 }  // namespace sim
