@@ -61,7 +61,7 @@ ringlock_test(group_checker_test SOURCES group_checker_test.cc LINKS sim_group_c
 # Programs around the product's group members.
 ringlock_library(sim_groups MUTABLE
   SOURCES
-    group_churn.cc group_end_checker.cc group_old_program.cc group_play.cc group_process.cc group_program.cc group_program_script.cc
+    group_churn.cc group_end_checker.cc group_raw_program.cc group_play.cc group_process.cc group_program.cc group_program_script.cc
     group_trace.cc
   LINKS sim_group_checker liblock_core sim_plans)
 ringlock_compile_quickly(sim_group_checker sim_groups)

@@ -9,8 +9,8 @@
 
 #include "liblock/protocol/codec.h"
 #include "tests/sim/group_churn.h"
-#include "tests/sim/group_old_program.h"
 #include "tests/sim/group_program.h"
+#include "tests/sim/group_raw_program.h"
 #include "tests/sim/group_trace.h"
 
 namespace sim {
@@ -142,7 +142,7 @@ void GroupPlay::Impl::start_program() {
   const std::size_t place = draw_place();
   if (!is_mixed_ || random_.chance(3, 4)) return start_member(place, draw_config());
   processes.push_back(
-      std::make_unique<GroupOldProgram>(context_, processes.size(), place, random_.fork()));
+      std::make_unique<GroupRawProgram>(context_, processes.size(), place, random_.fork()));
 }
 
 void GroupPlay::Impl::start_member(std::size_t place, group::MemberConfig config) {

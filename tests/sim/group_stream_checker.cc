@@ -272,7 +272,7 @@ void GroupStreamChecker::on(GroupStream& stream, const group::Receipt& receipt) 
   note_order(stream, index);
 }
 
-void GroupStreamChecker::received_by_old_program(GroupStream& stream, base::Bytes payload) {
+void GroupStreamChecker::received_by_raw_program(GroupStream& stream, base::Bytes payload) {
   const auto index = identify(payload);
   if (!index || messages_[*index].to.value_or(stream.peer.id) != stream.peer.id)
     return run_.report("DIRECT", stream.program, "received a message that is not for it");

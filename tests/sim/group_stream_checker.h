@@ -87,7 +87,7 @@ class GroupStreamChecker {
                        std::optional<MemberId> to);
   void sent(GroupStream& stream, base::Bytes payload);
   void received(GroupStream& stream, const group::StreamEvent& event);
-  void received_by_old_program(GroupStream& stream, base::Bytes payload);
+  void received_by_raw_program(GroupStream& stream, base::Bytes payload);
 
   // Nothing more will arrive on the `resting` streams, although they are open.
   void finish(const std::set<const GroupStream*>& resting);

@@ -117,7 +117,7 @@ GROUP_COUNTERS = [f"groups.{name}" for name in (
     "transfers", "several_windows", "donor_replaced", "load_repeated", "merges", "rejoins", "state_brought_back",
     "superseded_state_revived", "marked_after_split", "choice_timed_out",
     "confirmed", "transitional", "direct", "direct_postponed", "no_such_member",
-    "event.undeliverable", "event.unknown_outcome", "behind_agent", "old_style_views", "from_non_member",
+    "event.undeliverable", "event.unknown_outcome", "behind_agent", "raw_views", "from_non_member",
     "stopped_reading", "daemon_hangs", "save_failed", "save_timed_out", "end.left", "end.disconnected", "end.too_slow",
     "end.save_failed", "end.load_failed", "end.load_timed_out", "end.rank_timed_out", "end.no_answer", "end.no_state",
     "marked_while_tentative", "marked_without_grant", "grants", "refusals", "confirmed_under_grant", "may_have_lost",

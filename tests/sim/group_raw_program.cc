@@ -1,10 +1,10 @@
-#include "tests/sim/group_old_program.h"
+#include "tests/sim/group_raw_program.h"
 
 #include <span>
 
 namespace sim {
 
-void GroupOldProgram::turn() {
+void GroupRawProgram::turn() {
   if (!socket()) {
     const auto pid = static_cast<std::uint32_t>(style_ == Style::cpg ? 100 + index() : 1);
     if (!connect(pid, base::MemberRole::stateless)) return exit();
@@ -18,9 +18,9 @@ void GroupOldProgram::turn() {
   while (machine_.has_event()) {
     const liblock::EvsEvent event = machine_.take_event();
     if (const auto* delivery = std::get_if<liblock::KeptDelivery>(&event)) {
-      context_.streams.received_by_old_program(*stream_, delivery->view().payload);
+      context_.streams.received_by_raw_program(*stream_, delivery->view().payload);
     } else if (const auto* view = std::get_if<liblock::protocol::EvsView>(&event)) {
-      run_.count("old_style_views");
+      run_.count("raw_views");
       if (std::ranges::count(view->members, stream_->peer.name,
                              &liblock::protocol::EvsProcess::name) == 0)
         return exit();
@@ -31,7 +31,7 @@ void GroupOldProgram::turn() {
   write(machine_.poll_transmit());
 }
 
-void GroupOldProgram::enter() {
+void GroupRawProgram::enter() {
   const liblock::protocol::EvsEnter wish{0, kSimulatedGroup, stream_->peer.pid, stream_->peer.name,
                                          ""};
   query_ = *(style_ == Style::cpg        ? machine_.enter(wish)
@@ -39,7 +39,7 @@ void GroupOldProgram::enter() {
                                          : machine_.join(std::span(&kSimulatedGroup, 1)));
 }
 
-void GroupOldProgram::send() {
+void GroupRawProgram::send() {
   using liblock::protocol::Guarantee;
   if (unrest() != nullptr) return;
   const GroupMessage& message = context_.streams.message(compose(std::nullopt));
@@ -49,13 +49,13 @@ void GroupOldProgram::send() {
   write(machine_.poll_transmit());
 }
 
-void GroupOldProgram::leave() {
+void GroupRawProgram::leave() {
   if (unrest() != nullptr || !stream_->enters || !machine_.exit(kSimulatedGroup)) return exit();
   is_leaving_ = true;
   write(machine_.poll_transmit());
 }
 
-const char* GroupOldProgram::unrest() const {
+const char* GroupRawProgram::unrest() const {
   if (is_leaving_) return "is still leaving";
   return query_ && machine_.answered(*query_) ? nullptr : "has not entered";
 }

@@ -1,4 +1,4 @@
-// A program that shares the group with the members, but uses the older interfaces.
+// A program that shares the group with the members, but uses libcpg or the raw EVS interface.
 #pragma once
 
 #include "liblock/evs/evs_machine.h"
@@ -6,7 +6,7 @@
 
 namespace sim {
 
-class GroupOldProgram : public GroupProcess {
+class GroupRawProgram : public GroupProcess {
  public:
   using GroupProcess::GroupProcess;
 
