@@ -103,12 +103,10 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
   config.chunk_bytes = options.chunk_bytes > 0 ? options.chunk_bytes : 256;
   if (options.chunk_bytes > 0) config.chunks_under_way = config.chunks_under_way_max = 1;
   // Sometimes each search for a deadlock is too long for one command.
-  constexpr std::size_t kLooks[] = {1, 8, 2000};
-  config.state_limits.looks = kLooks[options.seed % 3];
+  if (options.seed % 3 != 2) config.state_limits.looks = options.seed % 3 == 0 ? 1 : 8;
   if (options.purge_step > 0) config.state_limits.purge_step = options.purge_step;
   if (const auto& tiny = options.limits) {
     dlm::Limits& locks = config.state_limits.locks;
-    locks.locks_per_session = tiny->locks_per_session;
     locks.locks = locks.resources = tiny->locks;
     config.state_limits.sessions.sessions_per_user_max = tiny->sessions_per_user;
   }

@@ -112,8 +112,7 @@ std::optional<std::size_t> World::where_members_can_change() {
   for (std::size_t i = 0, first = random_.below(up.size()); i < up.size(); ++i) {
     const std::size_t node = up[(first + i) % up.size()];
     if (machines_[node]->paused || machines_[node]->leaving()) continue;
-    const lockd::State* table = machines_[node]->daemon().replica().table();
-    if (table != nullptr && table->membership() != nullptr) return node;
+    if (machines_[node]->daemon().replica().table() != nullptr) return node;
   }
   return std::nullopt;
 }

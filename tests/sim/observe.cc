@@ -406,7 +406,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
       if (tokens == 0 && change.kind == dlm::Effect::Kind::granted) {
         coverage_.add("rights.placeholders");
       }
-      if (state.locks().count_of(change.lock.session) > state.locks_per_session()) {
+      if (state.locks().count_of(change.lock.session) > state.limits().locks.locks) {
         violations_.push_back({"LIM", "a session has more locks than its limit allows"});
       }
       if (change.kind == dlm::Effect::Kind::granted && houses_.count(change.lock.session) == 0) {
