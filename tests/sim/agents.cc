@@ -45,9 +45,11 @@ void World::link_agent(std::size_t index) {
   AgentLink& link = links_[number];
   link.agent = index;
   link.node = agent.node;
-  link.agent_end.emplace(lockd::Link::Side::agent, lockd::LinkHello{1, "", {}, {}, false}, now_);
-  link.node_end.emplace(lockd::Link::Side::node,
-                        lockd::LinkHello{1, "", node_id(agent.node), options_.lease, true}, now_);
+  link.agent_end.emplace(lockd::Link::Side::agent,
+                         lockd::LinkHello{lockd::kLinkVersion, "", {}, {}, false}, now_);
+  link.node_end.emplace(
+      lockd::Link::Side::node,
+      lockd::LinkHello{lockd::kLinkVersion, "", node_id(agent.node), options_.lease, true}, now_);
   carry(number);
   look_at_link(number);
 }
