@@ -39,7 +39,7 @@ struct BehindNode {
   const State& table() const { return *daemon.replica().last_table(); }
   SessionId newest_session() const { return table().sessions().rbegin()->first; }
 
-  Cluster cluster{1, false, kNewestFormat};
+  Cluster cluster{1};
   Daemon& daemon = cluster.daemon(0);
   base::Duration clock{};  // A slice has room for two events.
   Backlog backlog{daemon, 300ms, 2ms, [this] { return clock += 1ms; }};

@@ -16,11 +16,11 @@ using namespace std::chrono_literals;
 namespace {
 
 LinkHello hello_of_node(base::Duration lease = 2s) {
-  return {1, "1.0", base::NodeId{3}, lease, true};
+  return {kLinkVersion, "1.0", base::NodeId{3}, lease, true};
 }
 
 LinkHello hello_of_agent() {
-  return {1, "1.0", {}, {}, false};
+  return {kLinkVersion, "1.0", {}, {}, false};
 }
 
 // One end, and what it has heard.
@@ -307,7 +307,7 @@ TEST_CASE("who says something else first, or is the same end, is none") {
   CHECK(is_refused(Link::Side::agent, greeting(hello_of_agent())));
   CHECK(is_refused(Link::Side::node, greeting({0, "", {}, {}, false})));
   LinkHello later = hello_of_agent();
-  later.version = 2;
+  later.version = kLinkVersion + 1;
   base::Buffer longer = greeting(later);
   longer.push_back(std::byte{7});
   longer[0] = std::byte{static_cast<unsigned char>(longer.size() - 4)};
@@ -326,29 +326,25 @@ TEST_CASE("the name of an instance cannot contain a separator") {
   }
 }
 
-TEST_CASE("only an agent that understands them is sent the members and a certificate") {
-  for (const std::uint16_t version : {std::uint16_t{1}, kLinkVersion}) {
-    Link agent(Link::Side::agent, {version, "", {}, {}, false}, 0s);
-    End node(Link::Side::node, hello_of_node());
-    node.link.receive(agent.unsent());
-    node.hear();
-    const std::vector<std::string> addresses = {"192.0.2.1:5600", "node2.example:5600"};
-    node.link.tell(MemberAddresses{addresses});
-    node.link.tell(RenewedCertificate{"text"});
-    agent.receive(node.link.unsent());
-    CHECK(std::holds_alternative<LinkHello>(agent.poll_event().value()));
-    if (version == kLinkVersion) {
-      CHECK(std::get<MemberAddresses>(agent.poll_event().value()).addresses == addresses);
-      CHECK(std::get<RenewedCertificate>(agent.poll_event().value()).pem == "text");
-    }
-    CHECK_FALSE(agent.poll_event());
-    agent.receive(frame(10, {1, 0, 1, 0, 'x'}));
-    CHECK_FALSE(agent.poll_event());
-    CHECK(has(agent.over().value(), "an address is not valid"));
-    node.link.receive(frame(11, {0, 0}));
-    node.hear();
-    CHECK(node.link.malformed());
-  }
+TEST_CASE("an agent is sent the members and a certificate") {
+  Link agent(Link::Side::agent, hello_of_agent(), 0s);
+  End node(Link::Side::node, hello_of_node());
+  node.link.receive(agent.unsent());
+  node.hear();
+  const std::vector<std::string> addresses = {"192.0.2.1:5600", "node2.example:5600"};
+  node.link.tell(MemberAddresses{addresses});
+  node.link.tell(RenewedCertificate{"text"});
+  agent.receive(node.link.unsent());
+  CHECK(std::holds_alternative<LinkHello>(agent.poll_event().value()));
+  CHECK(std::get<MemberAddresses>(agent.poll_event().value()).addresses == addresses);
+  CHECK(std::get<RenewedCertificate>(agent.poll_event().value()).pem == "text");
+  CHECK_FALSE(agent.poll_event());
+  agent.receive(frame(10, {1, 0, 1, 0, 'x'}));
+  CHECK_FALSE(agent.poll_event());
+  CHECK(has(agent.over().value(), "an address is not valid"));
+  node.link.receive(frame(11, {0, 0}));
+  node.hear();
+  CHECK(node.link.malformed());
 }
 
 TEST_CASE("an end that sends beyond its room, or does not read, is given up") {

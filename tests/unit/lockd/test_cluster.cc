@@ -1,6 +1,8 @@
 #include "tests/unit/lockd/test_cluster.h"
 
 #include <algorithm>
+#include <type_traits>
+#include <utility>
 
 #include "base/check.h"
 
@@ -12,11 +14,28 @@ protocol::Stamp stamp_of(Instant now) {
   return now;
 }
 
+protocol::Capabilities capabilities_of(const Library& library, base::RequestId last) {
+  return {last, library.caches, library.borrows, true, library.lease};
+}
+
 }  // namespace
+
+protocol::GroupEnter group_enter(const base::GroupKey& group, std::uint32_t pid,
+                                 const std::string& name, base::MemberRole role,
+                                 const base::CopyId& copy) {
+  return {1, group, pid, name, role, true, copy};
+}
 
 // ---- Client ----
 
 void Client::send(const protocol::Request& request) {
+  std::visit(
+      [this]<typename Message>(const Message& message) {
+        if constexpr (std::is_base_of_v<protocol::AskedHeader, Message>) {
+          highest_sent_ = std::max(highest_sent_, message.request);
+        }
+      },
+      request);
   base::Buffer bytes;
   protocol::encode(request, bytes);
   send_bytes(bytes);
@@ -40,6 +59,7 @@ void Client::hello(protocol::HelloKind kind) {
   hello.kind = kind;
   hello.instance = instance_;
   hello.command = "a test";
+  expects_session_ = kind == protocol::HelloKind::open;
   hello.stamp = stamp_of(cluster_.now);
   send(hello);
 }
@@ -50,7 +70,24 @@ void Client::resume(const protocol::Welcome& welcome) {
   hello.instance = instance_;
   hello.stamp = stamp_of(cluster_.now);
   hello.resume = {welcome.session, welcome.secret, welcome.generation};
+  expects_session_ = true;
   send(hello);
+}
+
+// The library counts the requests of all connections of its session.
+base::Buffer Client::introduction() const {
+  base::RequestId last = last_request;
+  for (const auto& client : cluster_.clients_) {
+    if (client->session_ == session_) last = std::max(last, client->highest_sent_);
+  }
+  base::Buffer bytes;
+  protocol::encode(protocol::ProcessId{pid}, bytes);
+  protocol::encode(capabilities_of(library, last), bytes);
+  return bytes;
+}
+
+void Client::introduce() {
+  send_bytes(introduction());
 }
 
 base::RequestId Client::acquire(const std::string& resource, bool no_queue) {
@@ -103,6 +140,11 @@ void Client::take(base::Bytes bytes) {
     CHECK(response.has_value());
     if (std::holds_alternative<protocol::EvsWelcome>(*response))
       cutter_.set_content_max(protocol::kEvsFrameBytesMax);
+    if (const auto* welcome = std::get_if<protocol::Welcome>(&*response);
+        welcome != nullptr && expects_session_) {
+      session_ = welcome->session;
+      is_introduction_due_ = answers_welcome;
+    }
     received.push_back(std::move(*response));
   }
 }
@@ -250,16 +292,17 @@ Client& Cluster::connect(std::size_t node, std::uint32_t uid, std::uint8_t proce
 
 Client& Cluster::connect(std::size_t node, const Peer& peer, std::uint8_t process) {
   const ConnectionId id{++last_connection_};
-  clients_.push_back(std::make_unique<Client>(*this, node, id, process));
+  clients_.push_back(std::make_unique<Client>(*this, node, id, process, peer.pid));
   daemon(node).handle_connect(now, id, peer);
   settle();
   return *clients_.back();
 }
 
-Client& Cluster::open(std::size_t node, std::uint32_t uid, std::uint8_t process) {
+Client& Cluster::open(std::size_t node, std::uint32_t uid, std::uint8_t process,
+                      const Library& library) {
   Client& client = connect(node, uid, process);
+  client.library = library;
   client.hello();
-  if (daemon(node).clients().may_tell(now) && !client.closed) client.send(protocol::Capabilities{});
   return client;
 }
 
@@ -318,6 +361,10 @@ bool Cluster::turn(std::size_t index) {
     } else if ((*client)->reads) {
       node.daemon->handle_written(output->connection, output->bytes.size());
       busy = busy || node.daemon->waits_for_readers();
+      if (std::exchange((*client)->is_introduction_due_, false)) {
+        node.daemon->handle_bytes(now, (*client)->connection(), (*client)->introduction());
+        busy = true;
+      }
     }
   }
   while (auto event = node.daemon->poll_event()) events.push_back(std::move(*event));

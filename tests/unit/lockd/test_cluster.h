@@ -26,12 +26,26 @@ using namespace std::chrono_literals;
 
 class Cluster;
 
-// A client as the wire sees it, without a mind of its own: it sends what the test says and keeps
-// what comes.
+// What a client's library announces after each Welcome.
+struct Library {
+  bool caches = false;
+  bool borrows = false;
+  protocol::WantedLease lease{};
+};
+
+// The request with which the library enters a group. A member with a state needs a copy id.
+protocol::GroupEnter group_enter(const base::GroupKey& group, std::uint32_t pid,
+                                 const std::string& name,
+                                 base::MemberRole role = base::MemberRole::stateless,
+                                 const base::CopyId& copy = {});
+
+// A client as the wire sees it: it sends what the test says and keeps what comes. After hello() or
+// resume(), it also answers the Welcome of a session as the library does.
 class Client {
  public:
-  Client(Cluster& cluster, std::size_t node, ConnectionId connection, std::uint8_t process)
-      : cluster_(cluster), node_(node), connection_(connection) {
+  Client(Cluster& cluster, std::size_t node, ConnectionId connection, std::uint8_t process,
+         std::uint32_t process_id)
+      : pid(process_id), cluster_(cluster), node_(node), connection_(connection) {
     instance_.fill(static_cast<std::byte>(process));
   }
 
@@ -48,6 +62,9 @@ class Client {
   base::RequestId release(base::RequestId acquire, base::Token token);
   base::RequestId cancel(base::RequestId acquire);
   void keepalive();
+
+  // Sends ProcessId and Capabilities. A test calls it only if `answers_welcome` is false.
+  void introduce();
 
   // The next response of this type, and those before it are gone; none if there is none.
   template <typename Message>
@@ -71,6 +88,12 @@ class Client {
   // Takes nothing from its socket while false.
   bool reads = true;
 
+  Library library;
+  std::uint32_t pid;  // It differs from the peer's if the connection is forwarded.
+
+  // Set this to false for a client that does not read its Welcome at once.
+  bool answers_welcome = true;
+
   base::RequestId last_request{};
   base::RequestId acknowledged{};
 
@@ -78,10 +101,18 @@ class Client {
   std::size_t node() const { return node_; }
 
  private:
+  friend class Cluster;
+
+  base::Buffer introduction() const;
+
   Cluster& cluster_;
   std::size_t node_;
   ConnectionId connection_;
   protocol::Instance instance_{};
+  bool expects_session_ = false;
+  bool is_introduction_due_ = false;
+  SessionId session_{};
+  base::RequestId highest_sent_{};
   protocol::FrameCutter cutter_{protocol::kResponseBytesMax};
 };
 
@@ -98,7 +129,7 @@ class Cluster {
   std::function<std::shared_ptr<NoteStore>(std::size_t node)> notes_of;
   std::function<std::shared_ptr<NoteStore>(std::size_t node)> copy_notes_of;
 
-  explicit Cluster(std::size_t nodes, bool witness_last = false, Format reads = kFormatOfLists,
+  explicit Cluster(std::size_t nodes, bool witness_last = false, Format reads = kNewestFormat,
                    std::uint64_t token_range = ReplicaConfig().token_range);
 
   // Starts a node's daemon, anew if it ran: with the record that it wrote last and another
@@ -127,8 +158,9 @@ class Cluster {
 
   Client& connect(std::size_t node, const Peer& peer, std::uint8_t process = 1);
 
-  // Connects and opens a session, as the present library does without cached locks.
-  Client& open(std::size_t node, std::uint32_t uid = 1000, std::uint8_t process = 1);
+  // Connects and opens a session.
+  Client& open(std::size_t node, std::uint32_t uid = 1000, std::uint8_t process = 1,
+               const Library& library = {});
 
   // Root changes who may do what, at the first node: the ring forms anew for it.
   void set_rules(const std::vector<base::AccessRule>& rules);

@@ -115,12 +115,11 @@ TEST_CASE("the rules are new only if they differ") {
 // ---- In a daemon ----
 
 struct RuledNode {
-  Cluster cluster{1, false, kNewestFormat};
+  Cluster cluster{1};
 
   RuledNode() {
     cluster.form_all();
     cluster.pass(5s);
-    REQUIRE(cluster.daemon(0).replica().table()->has(feature::semaphores));
   }
 
   Client& ask(std::uint32_t uid) {

@@ -48,7 +48,7 @@ TEST_CASE("a full list of callers has its own room [safety rule 137]") {
 }
 
 TEST_CASE("no answer has the key of an authority [safety rule 137]") {
-  Cluster cluster(1, false, kNewestFormat);
+  Cluster cluster(1);
   cluster.start(0);
   cluster.form_all();
   Client& root = cluster.connect(0, 0);

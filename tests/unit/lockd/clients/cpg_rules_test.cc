@@ -82,7 +82,7 @@ TEST_CASE("a key that only resembles that of a CPG group has no second name") {
 }
 
 TEST_CASE("a daemon checks a long CPG name when a program enters, sends and lists") {
-  Cluster cluster(1, false, kNewestFormat);
+  Cluster cluster(1);
   cluster.form_all();
   cluster.pass(5s);
   cluster.set_rules({rule_for_all(false, "billing/*")});

@@ -68,26 +68,18 @@ TEST_CASE("a session outlives a long load with a second absence [safety rule 122
   CHECK(rig.cluster.daemon(0).replica().table()->counts().locks == 2);
 }
 
-TEST_CASE("before format 13, a node that is loading renews nothing") {
-  LoadRig rig(15s, 12);
-  Holder holder = rig.hold(kLoader, "a");
-  rig.leave();
-  rig.begin_load();
-  rig.cluster.pass(3s);
-  CHECK(LoadRig::renew(holder) == 0s);
-}
-
 TEST_CASE("a client that reconnects during a load gets the table's lease [safety rule 124]") {
   LoadRig rig;
   Holder holder = rig.hold(kLoader, "a", 6s);
   rig.restart_and_load();
-  rig.resume(holder, kLoader);
+  holder.client->library.lease = {15s};
+  rig.resume(holder, kLoader, false);
   const protocol::Welcome welcome = holder.client->next<protocol::Welcome>().value();
   CHECK(welcome.resumed);
   CHECK_FALSE(welcome.primary);
   CHECK(welcome.note.remaining == kNodePromise);
 
-  holder.client->send(protocol::Capabilities{holder.lock.request, true, false, true, {15s}});
+  holder.client->introduce();
   CHECK(LoadRig::renew(holder) == kNodePromise + 4s);
   rig.keep_alive(holder, 8s);
   rig.cluster.kill(kLoader);

@@ -61,7 +61,7 @@ struct SharedNode {
   Cluster cluster;
   std::uint32_t last_pid = 0;
 
-  explicit SharedNode(Format format = kNewestFormat) : cluster(1, false, format) {
+  SharedNode() : cluster(1) {
     cluster.form_all();
     cluster.pass(5s);
   }
@@ -93,11 +93,6 @@ struct SharedNode {
       }
     }
   }
-};
-
-// The lower limits of this format are reached sooner.
-struct NodeInFormat11 : SharedNode {
-  NodeInFormat11() : SharedNode(11) {}
 };
 
 }  // namespace
@@ -138,12 +133,13 @@ TEST_CASE_FIXTURE(SharedNode,
   CHECK(open_all(local_user(0)) == limits.instances_per_privileged_user_max);
 }
 
-TEST_CASE_FIXTURE(NodeInFormat11,
+TEST_CASE_FIXTURE(SharedNode,
                   "a user who enters all groups it can leaves some to others and to root") {
-  CHECK(enter_all(1000) == 806);
-  CHECK(enter_all(1001) == 161);
+  cluster.unheard = {0};  // Thousands of views would only cost time.
+  CHECK(enter_all(1000) == 3225);
+  CHECK(enter_all(1001) == 645);
   for (std::uint32_t uid = 1002; enter_all(uid) > 0;) ++uid;
-  CHECK(enter_all(0) >= evs::kUnnumberedProcessLimits.all / 64);
+  CHECK(enter_all(0) >= evs::kProcessLimits.all / 64);
 }
 
 TEST_CASE_FIXTURE(SharedNode,
@@ -163,12 +159,14 @@ TEST_CASE_FIXTURE(SharedNode,
   CHECK(crowd(0) > 0);
 }
 
-TEST_CASE_FIXTURE(NodeInFormat11,
-                  "a user's share of process groups returns when its programs end") {
-  Client& client = open(local_user(1000));
-  while (enter(client, numbered_group(0))) {
-  }
-  client.hang_up();
+TEST_CASE_FIXTURE(SharedNode, "a user's share of process groups returns when its programs end") {
+  Client& first = open(local_user(1000));
+  REQUIRE(enter(first, numbered_group(0)));
+  cluster.unheard = {0};
+  REQUIRE(enter_all(1000) > 0);
+  REQUIRE_FALSE(enter(open(local_user(1000)), numbered_group(0)));
+  cluster.unheard.clear();
+  first.hang_up();
   CHECK(enter(open(local_user(1000)), numbered_group(0)));
 }
 

@@ -36,9 +36,9 @@ struct Rig {
   sim::NoteFiles::Descriptor passed;
   std::uint64_t retries = 0;
 
-  explicit Rig(base::Duration warm_up = 16s, Format format = kNewestFormat,
+  explicit Rig(base::Duration warm_up = 16s,
                std::optional<std::uint64_t> token_range = std::nullopt)
-      : cluster(3, false, format) {
+      : cluster(3) {
     cluster.configure = [this, token_range](std::size_t node, ReplicaConfig& config) {
       config.token_range = token_range.value_or(config.token_range);
       config.boot_id = files[node]->boot;
@@ -58,13 +58,12 @@ struct Rig {
     }
   }
 
-  // A copy with the number 0 has an old library. What the member has received stays unread.
+  // What the member has received stays unread.
   Member enter(std::size_t node, const base::CopyId& copy, const Peer& peer = {1000, 1000, 7}) {
     Client& client = cluster.connect(node, peer);
     client.hello(protocol::HelloKind::evs);
     client.send(protocol::ProcessId{7});
-    client.send(
-        protocol::GroupEnter{1, kStore, 7, "store", MemberRole::joiner, copy.number != 0, copy});
+    client.send(group_enter(kStore, 7, "store", MemberRole::joiner, copy));
     Member member{
         &client, {cluster.daemon(node).instances().processes().self()}, std::move(passed)};
     for (const auto& response : client.received) {
@@ -170,14 +169,6 @@ TEST_CASE_FIXTURE(Rig, "a group has neither notes nor a record until it needs th
   CHECK(states() == States{CopyState::incomplete});
 }
 
-TEST_CASE("below format 13 no view uses grants") {
-  Rig rig(1s, feature::group_grants.format - 1);
-  const Member a = rig.enter(0, {1, 1, true});
-  CHECK(a.client->next<base::GrantVerdict>().value().outcome == Outcome::unlisted);
-  CHECK_FALSE(a.client->next<protocol::GroupView>().value().uses_grants);
-  CHECK(rig.outcome(a, Purpose::create) == Outcome::postponed);
-}
-
 TEST_CASE_FIXTURE(Pair, "a claim waits for a table, and is then out of date") {
   cluster.form({0, 2});
   cluster.form({1});
@@ -193,7 +184,7 @@ TEST_CASE_FIXTURE(Pair, "a claim waits for a table, and is then out of date") {
 
 TEST_CASE("a slow disk delays a grant, but not the entry of a member") {
   constexpr std::uint64_t kTokens = 64;
-  Rig rig(16s, kNewestFormat, kTokens);
+  Rig rig(16s, kTokens);
   const Member a = rig.enter(0, {1, 1, true});
   rig.cluster.disks_write = false;
   std::uint64_t grants = 0;
@@ -245,26 +236,28 @@ TEST_CASE_FIXTURE(Pair, "many members that claim and report at once share their 
   CHECK(std::ranges::count(rest, CopyState::complete, &protocol::ListedCopy::state) == 300);
 }
 
-TEST_CASE_FIXTURE(Pair, "an old library with a state drops the record") {
+// A node of 0.11.0 still admits such members.
+TEST_CASE_FIXTURE(Pair, "no view uses grants while it has a member with a state but no copy id") {
+  const evs::ProcessGroups& processes = cluster.daemon(2).instances().processes();
+  const evs::ProcessPlace place{kStore, 7, evs::kFirstMemberNumber + 9};
+  const auto deliver = [&](const evs::ProcessWord::Body& body) {
+    evs::Delivery delivery{processes.self(),
+                           processes.ring(),
+                           1,
+                           0,
+                           evs::Service::agreed,
+                           encode(evs::ProcessWord{processes.ring(), body, true})};
+    delivery.payload.push_back(static_cast<std::byte>(PayloadKind::process));
+    for (const std::size_t node : {0U, 1U})
+      cluster.daemon(node).handle_event(cluster.now, delivery);
+    cluster.settle();
+  };
   a.client->received.clear();
-  const Member old = enter(2, {});
-  CHECK(record() == nullptr);
-  CHECK(has_logged(UpdateCopies::Cause::old_library));
-  CHECK(states() == States(3, CopyState::unprotected));
+  deliver(evs::ProcessEnters{{place, "store", "", MemberRole::joiner}});
   CHECK_FALSE(a.client->next<protocol::GroupChange>().value().uses_grants);
   CHECK(outcome(a, Purpose::create) == Outcome::postponed);
-  CHECK_FALSE(old.client->next<base::GrantVerdict>());
-  old.client->hang_up();
+  deliver(evs::ProcessLeaves{place});
   CHECK(a.client->next<protocol::GroupChange>().value().uses_grants);
-}
-
-TEST_CASE_FIXTURE(Pair, "an old library without a state gets views that it can read") {
-  Client& old = cluster.connect(0);
-  old.hello(protocol::HelloKind::evs);
-  old.send(protocol::GroupEnter{1, kStore, 7, "old"});
-  CHECK_FALSE(old.next<protocol::GroupView>().value().uses_grants);
-  CHECK(a.client->next<protocol::GroupChange>().value().uses_grants);
-  CHECK(is_listed(1));
 }
 
 // ---- Proofs ----

@@ -91,11 +91,15 @@ struct Rig {
   Cluster cluster;
   std::list<Program> programs;
 
-  explicit Rig(Format format = kNewestFormat) : cluster(3, false, format) { cluster.form_all(); }
+  Rig() : cluster(3) { cluster.form_all(); }
 
   Program& start(std::size_t node, const std::string& name, MemberRole role = MemberRole::joiner,
                  const base::GroupKey& key = kStore) {
-    programs.push_back({cluster.connect(node), {cluster.now, {{}, "test", key, 1, name, role}}});
+    const base::CopyId copy{role == MemberRole::stateless ? 0 : programs.size() + 1, 1};
+    programs.push_back(
+        {cluster.connect(node),
+         {cluster.now,
+          {.command = "test", .group = key, .pid = 1, .name = name, .role = role, .copy = copy}}});
     carry(programs.back().connection, programs.back().client);
     return programs.back();
   }
@@ -111,7 +115,7 @@ struct Rig {
   }
 
   static bool enters(Client& client, const base::GroupKey& key = kStore) {
-    client.send(protocol::EvsEnter{1, key, 1, "old", ""});
+    client.send(protocol::EvsEnter{1, key, 1, "raw", ""});
     return !client.next<protocol::EvsDenied>();
   }
 
@@ -225,16 +229,17 @@ TEST_CASE_FIXTURE(Rig, "members with one process id have ids that are never reus
 TEST_CASE_FIXTURE(Rig, "a message to several groups names the sender's member in each") {
   Program& a = start(0, "a");
   Program& b = start(0, "b", MemberRole::joiner, kOther);
-  Client& old = instance(1);
-  REQUIRE(enters(old, kOther));
-  old.send(protocol::EvsMulticast{{}, {kStore, kOther, kOther}, buffer_of("m")});
+  Client& raw = instance(1);
+  REQUIRE(enters(raw, kOther));
+  raw.send(protocol::EvsMulticast{{}, {kStore, kOther, kOther}, buffer_of("m")});
   CHECK(a.events() == "[a0 +a] m");
-  CHECK(b.events() == "[b0 +b] [b0 old1 +old] m");
+  CHECK(b.events() == "[b0 +b] [b0 raw1 +raw] m");
   CHECK(a.last.sender.number == 0);
   CHECK(b.last.sender == b.view->joined.at(0).id);
 }
 
-TEST_CASE_FIXTURE(Rig, "two containers with an old library share a group unless it is a CPG") {
+TEST_CASE_FIXTURE(Rig,
+                  "two containers that send the short EvsEnter share a group unless it is a CPG") {
   CHECK(enters(instance(0, {1000, 1000, 51})));
   CHECK(enters(instance(0, {1000, 1000, 52})));
   CHECK_FALSE(enters(instance(0, {1000, 1000, 52})));
@@ -244,34 +249,27 @@ TEST_CASE_FIXTURE(Rig, "two containers with an old library share a group unless 
   CHECK(start(0, "a", MemberRole::joiner, cpg).connection.end().value().why == Why::pid_in_use);
 }
 
-TEST_CASE("an instance recognises itself among equal process ids or learns why it cannot enter") {
-  for (const Format format : {Format{11}, kNewestFormat}) {
-    Rig rig(format);
-    REQUIRE(Rig::enters(rig.instance(0)));
-    Client& client = rig.cluster.connect(0);
-    liblock::EvsMachine machine({}, "test");
-    machine.handle_connected({});
+TEST_CASE("an instance recognises itself among equal process ids") {
+  Rig rig;
+  REQUIRE(Rig::enters(rig.instance(0)));
+  Client& client = rig.cluster.connect(0);
+  liblock::EvsMachine machine({}, "test");
+  machine.handle_connected({});
+  carry(machine, client);
+  const auto enter = [&](const base::GroupKey& key) {
+    const std::uint32_t query = *machine.enter_as_instance({0, key, 1, "new", ""});
     carry(machine, client);
-    const auto enter = [&](const base::GroupKey& key) {
-      const std::uint32_t query = *machine.enter_as_instance({0, key, 1, "new", ""});
-      carry(machine, client);
-      return machine.denial(query);
-    };
-    CHECK_FALSE(enter(kOther));
-    CHECK(enter(kOther) == protocol::EvsDenial::there_already);
-    if (format < kNewestFormat) {
-      CHECK(enter(kStore) == protocol::EvsDenial::pid_in_use);
-      CHECK(rig.start(1, "a").connection.end().value().why == Why::too_old);
-      continue;
-    }
-    REQUIRE_FALSE(enter(kStore));
-    while (machine.has_event()) machine.take_event();
-    REQUIRE(machine.exit(kStore));
-    carry(machine, client);
-    const auto view = std::get<protocol::EvsView>(machine.take_event());
-    CHECK(view.left.at(0).is_self);
-    CHECK_FALSE(view.members.at(0).is_self);
-  }
+    return machine.denial(query);
+  };
+  CHECK_FALSE(enter(kOther));
+  CHECK(enter(kOther) == protocol::EvsDenial::there_already);
+  REQUIRE_FALSE(enter(kStore));
+  while (machine.has_event()) machine.take_event();
+  REQUIRE(machine.exit(kStore));
+  carry(machine, client);
+  const auto view = std::get<protocol::EvsView>(machine.take_event());
+  CHECK(view.left.at(0).is_self);
+  CHECK_FALSE(view.members.at(0).is_self);
 }
 
 // ---- Views ----
@@ -355,9 +353,9 @@ TEST_CASE_FIXTURE(Trio, "a direct message reaches one member and its sender gets
   CHECK(a.view->cause == group::ViewCause::ended);
 }
 
-TEST_CASE_FIXTURE(Trio, "older programs receive their direct messages but no control messages") {
-  Client& old = instance(2);
-  REQUIRE(enters(old));
+TEST_CASE_FIXTURE(Trio, "EVS instances receive their direct messages but no control messages") {
+  Client& raw = instance(2);
+  REQUIRE(enters(raw));
   Client& listener = instance(2);
   listener.send(protocol::EvsJoin{1, {kStore}});
   skip_events();
@@ -368,7 +366,7 @@ TEST_CASE_FIXTURE(Trio, "older programs receive their direct messages but no con
   CHECK(a.events() == "offer delivered");
   CHECK(b.events() == "offer chunk");
   CHECK(c.events().empty());
-  CHECK(old.next<protocol::EvsDelivery>().value().payload == buffer_of("direct"));
+  CHECK(raw.next<protocol::EvsDelivery>().value().payload == buffer_of("direct"));
   CHECK_FALSE(listener.next<protocol::EvsDelivery>());
 }
 
@@ -389,8 +387,8 @@ TEST_CASE_FIXTURE(Trio, "the messages of a ring that never settles stay on their
 }
 
 TEST_CASE_FIXTURE(Trio, "a held message that one member gets unmarked reaches all the others") {
-  Client& old = instance(1);
-  REQUIRE(enters(old));
+  Client& raw = instance(1);
+  REQUIRE(enters(raw));
   skip_events();
   const auto write = queue_message(a, "write");
   form_without_settling();
@@ -398,11 +396,11 @@ TEST_CASE_FIXTURE(Trio, "a held message that one member gets unmarked reaches al
   const auto exchange = take_queue(2);
   cluster.break_ring(1);
   deliver(exchange, {0, 1, 2});
-  CHECK(a.events() == "[a0 b0 old0 c0] write");
-  CHECK(b.events() == "[a0 b0 old0 c0]? write?");
+  CHECK(a.events() == "[a0 b0 raw0 c0] write");
+  CHECK(b.events() == "[a0 b0 raw0 c0]? write?");
   CHECK(a.view->id != b.view->id);
   CHECK(a.view->epoch > b.view->epoch);
-  CHECK(old.next<protocol::EvsDelivery>());
+  CHECK(raw.next<protocol::EvsDelivery>());
 }
 
 TEST_CASE_FIXTURE(Trio, "a slow reader pauses the program's messages but not control messages") {
@@ -419,14 +417,12 @@ TEST_CASE_FIXTURE(Trio, "a slow reader pauses the program's messages but not con
   }
 }
 
-TEST_CASE_FIXTURE(Trio, "a slow reader does not pause the control messages of an older library") {
-  Client& old = instance(0);
-  old.send(protocol::GroupEnter{1, kStore, 1, "old", MemberRole::joiner, false, {}});
+TEST_CASE_FIXTURE(Trio, "a control message overtakes its sender's paused messages") {
   c.client.reads = false;
   REQUIRE(a.connection.send({false, false, {c.id()}, base::Buffer(GroupFlow::kBehindBytes)}));
   skip_events();
-  old.send(protocol::GroupSend{true, true, {}, buffer_of("offer")});
-  old.send(protocol::GroupSend{true, false, {}, buffer_of("write")});
+  a.send("write");
+  a.send("offer", {}, true);
   CHECK(b.events() == "offer");
 }
 
@@ -436,7 +432,7 @@ TEST_CASE_FIXTURE(Rig, "many members share large messages and are listed across 
   std::vector<Client*> clients;
   for (std::size_t i = 0; i < protocol::kProcessesMax + 2; ++i) {
     clients.push_back(&instance(0));
-    clients.back()->send(protocol::GroupEnter{1, kStore, 1, ""});
+    clients.back()->send(group_enter(kStore, 1, ""));
     clients.back()->reads = false;
   }
   // Copies of these would exceed the budget for unread messages.
@@ -490,7 +486,7 @@ TEST_CASE("users share the memory for unsent messages") {
 }
 
 TEST_CASE_FIXTURE(Trio, "invalid requests of a member end only its own connection") {
-  a.client.send(protocol::GroupEnter{9, kOther, 1, ""});
+  a.client.send(group_enter(kOther, 1, ""));
   CHECK(a.client.next<protocol::EvsDenied>());
   CHECK_FALSE(enters(a.client, kOther));
   Client& outsider = instance(0);

@@ -22,7 +22,7 @@ struct SlowReaders {
   Cluster cluster;
   Client* listener = nullptr;
 
-  explicit SlowReaders(Format format = kNewestFormat) : cluster(2, false, format) {
+  SlowReaders() : cluster(2) {
     cluster.form_all();
     cluster.pass(5s);
     listener = &open(1);
@@ -135,16 +135,6 @@ TEST_CASE_FIXTURE(SlowReaders,
   send(open(1), {"heartbeat"}, 2);
   CHECK(delivered() == MessageSizes{2});
   CHECK(cluster.daemon(1).instances().statistics().malformed == 0);
-}
-
-TEST_CASE("a cluster in format 5 pauses all groups, which its older members understand") {
-  SlowReaders old(kFormatOfSlots);
-  Client& reader = old.reader_of("bulk");
-  old.fall_behind(reader, "bulk");
-  SlowReaders::send(old.open(1), {"heartbeat"}, 1);
-  CHECK(old.delivered().empty());
-  old.catch_up(reader);
-  CHECK(old.delivered() == MessageSizes{1});
 }
 
 TEST_CASE("a pause has one encoding, and other bytes are rejected") {

@@ -233,19 +233,17 @@ TEST_CASE("a poll ends with its session, or when its node loses the quorum") {
   CHECK(answer_at(rig.send_renewal(1)).error == expected);
 }
 
-TEST_CASE("an open is refused by a witness, in an older format, and above the lease limit") {
-  const auto error_of = [](Format format, std::size_t node, const protocol::Request& call) {
-    Cluster cluster(3, true, format);
+TEST_CASE("an open is refused by a witness, and above the lease limit") {
+  const auto error_of = [](std::size_t node, const protocol::Request& call) {
+    Cluster cluster(3, true);
     cluster.form_all();
     Client& gateway = connect_gateway(cluster, node);
     gateway.send(call);
     return answer_at(gateway).error;
   };
-  CHECK(error_of(kNewestFormat, 0, open_call(2000)) == HttpError::none);
-  CHECK(error_of(kNewestFormat, 0, open_call(2001)) == HttpError::unsupported);
-  CHECK(error_of(kNewestFormat, 2, open_call(2000)) == HttpError::unavailable);
-  CHECK(error_of(Format{11}, 0, open_call(2000)) == HttpError::unsupported);
-  CHECK(error_of(Format{11}, 0, protocol::HttpRenew{}) == HttpError::unavailable);
+  CHECK(error_of(0, open_call(2000)) == HttpError::none);
+  CHECK(error_of(0, open_call(2001)) == HttpError::unsupported);
+  CHECK(error_of(2, open_call(2000)) == HttpError::unavailable);
 }
 
 TEST_CASE("a call needs a gateway's connection for queries, and a number that is not in use") {

@@ -20,8 +20,7 @@ struct Holder {
 };
 
 struct LeaseRig {
-  explicit LeaseRig(base::Duration first_limit = 15s, Format format = kNewestFormat)
-      : cluster(3, false, format), limit(first_limit) {
+  explicit LeaseRig(base::Duration first_limit = 15s) : cluster(3), limit(first_limit) {
     cluster.configure = [this](std::size_t, ReplicaConfig& config) { config.lease_limit = limit; };
     restart_all();
     cluster.pass(100ms);
@@ -43,10 +42,9 @@ struct LeaseRig {
   }
 
   Holder open(std::size_t node, protocol::WantedLease lease = {}, std::uint32_t uid = 0) {
-    Holder holder{&cluster.connect(node, uid, ++processes), {}, processes};
-    holder.client->hello();
+    const Library library{.caches = true, .lease = lease};
+    Holder holder{&cluster.open(node, uid, ++processes, library), {}, processes};
     holder.welcome = holder.client->next<protocol::Welcome>().value();
-    holder.client->send(protocol::Capabilities{{}, true, false, true, lease});
     return holder;
   }
 
@@ -67,9 +65,11 @@ struct LeaseRig {
     return state->note.remaining;
   }
 
-  void resume(Holder& holder, std::size_t node) {
+  void resume(Holder& holder, std::size_t node, bool answers_welcome = true) {
     Client& again = cluster.connect(node, 0, holder.process);
     again.last_request = holder.client->last_request;
+    again.library = holder.client->library;
+    again.answers_welcome = answers_welcome;
     again.resume(holder.welcome);
     holder.client = &again;
   }

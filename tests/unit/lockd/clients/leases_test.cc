@@ -25,24 +25,15 @@ TEST_CASE("a lease is granted, raised to the node's, or refused with a remedy [s
   CHECK(has(refused->advice, "lease_max_ms"));
 }
 
-TEST_CASE("an older cluster format grants only the node's lease [safety rule 92]") {
-  LeaseRig rig(15s, Format{11});
-  CHECK(rig.open(0, {1s}).client->next<protocol::LeaseGranted>().value().lease == 2s);
-  CHECK(rig.open(0, {15s, true}).client->next<protocol::LeaseGranted>().value().lease == 2s);
-  const auto refused = rig.open(0, {15s}).client->next<protocol::Refused>();
-  REQUIRE(refused);
-  CHECK(refused->error == protocol::Refusal::version);
-  CHECK(has(refused->advice, "update lockd on all nodes"));
-  CHECK(rig.query<protocol::Leases>(0, protocol::LeasesQuery{}).failover_wait < 2100ms);
-}
-
 TEST_CASE("a lease is promised only when the majority's table has it [safety rule 87]") {
   LeaseRig rig;
   Client& client = rig.cluster.connect(0, 0);
+  client.library.lease = {15s};
+  client.answers_welcome = false;
   client.hello();
   Holder holder{&client};
   rig.cluster.unheard = {0};
-  client.send(protocol::Capabilities{{}, false, false, true, {15s}});
+  client.introduce();
   CHECK(LeaseRig::renew(holder) < 2s);
   rig.cluster.break_ring_while_sending(0);
   CHECK(LeaseRig::renew(holder) < 2s);
@@ -120,7 +111,7 @@ TEST_CASE("a daemon waits for the whole lease of a client that has gone quiet [s
     holder.client->hang_up(HangUp::broken);
   }
   SUBCASE("it resumes elsewhere, and the connection breaks before it asks for its lease") {
-    rig.resume(holder, 1);
+    rig.resume(holder, 1, false);
     holder.client->hang_up(HangUp::broken);
   }
   rig.check_rival_waits_for(holder, "a");
@@ -154,7 +145,6 @@ TEST_CASE("a long lease outlasts a partition, a lost quorum and a restart") {
     rig.cluster.start(0);
     rig.cluster.form_all();
     rig.resume(holder, 0);
-    holder.client->send(protocol::Capabilities{{}, false, false, true, {15s}});
   }
   CHECK(rig.cluster.now.boot < holder.deadline);
   CHECK(LeaseRig::renew(holder) > 14s);
@@ -201,8 +191,8 @@ TEST_CASE("a session with a longer lease than its node gets no cached lock [safe
   CHECK_FALSE(is_cached(holder, "long"));
 
   // The earlier promise stands, whatever the client asks for now.
+  holder.client->library = kCaches;
   rig.resume(holder, 1);
-  holder.client->send(protocol::Capabilities{holder.client->last_request, true});
   CHECK_FALSE(is_cached(holder, "resumed"));
 }
 
@@ -260,7 +250,7 @@ TEST_CASE("a raised limit applies without the loss of a lock") {
 
 TEST_CASE("only the first founding of a new uuid skips the wait for the limit [safety rule 91]") {
   for (const bool new_uuid : {false, true}) {
-    Cluster cluster(3, false, kNewestFormat);
+    Cluster cluster(3);
     cluster.configure = [=](std::size_t node, ReplicaConfig& config) {
       config.lease_limit = 15s;
       config.new_uuid = new_uuid && node == 1;

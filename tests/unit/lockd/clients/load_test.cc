@@ -16,8 +16,7 @@ constexpr std::size_t kLocksOfSession = 600;
 constexpr std::uint32_t kBystander = 1001;
 
 struct LoadedCluster : Cluster {
-  explicit LoadedCluster(std::size_t commands_max = ReplicaConfig().commands_max)
-      : Cluster(3, false, kNewestFormat) {
+  explicit LoadedCluster(std::size_t commands_max = ReplicaConfig().commands_max) : Cluster(3) {
     configure = [=](std::size_t, ReplicaConfig& config) { config.commands_max = commands_max; };
     start(0);
     form_all();
@@ -83,8 +82,7 @@ TEST_CASE("users take turns when the node has no room for more commands [safety 
 
 TEST_CASE("no request overtakes a PUBLISH that waits for room [safety rule 121]") {
   LoadedCluster cluster(1);
-  Client& client = cluster.open(0, 1000, 1);
-  client.send(protocol::Capabilities{{}, true, false});
+  Client& client = cluster.open(0, 1000, 1, {.caches = true});
   const auto take = [&](const std::string& name) {
     return client.answer(client.acquire(name)).value();
   };

@@ -1,4 +1,4 @@
-// When the daemon assumes that a client has lost its locks, and when that doubt ends.
+// When the daemon assumes that a client has lost its locks.
 #include "lockd/clients/sessions/loss_detector.h"
 
 #include <doctest/doctest.h>
@@ -24,7 +24,9 @@ struct Conversation {
     welcome.lease = kValid;
     welcome.note = note();
     detector = LossDetector(now(), welcome, 200ms);
-    if (!resumed) detector.on_grant();
+    if (resumed) return;
+    detector.on_current_library();
+    detector.on_grant();
   }
 
   base::Instant now() const { return {time, time}; }
@@ -74,41 +76,8 @@ TEST_CASE("loss: a client that renews in time is never suspected, even if its cl
   }
 }
 
-TEST_CASE("loss: a request between two keep-alives does not put an old library in doubt") {
-  for (Duration remaining = 850ms; remaining <= Conversation::kValid; remaining += 50ms) {
-    for (Duration pause = 0ms; pause < 400ms; pause += 30ms) {
-      Conversation client;
-      for (int i = 0; i < 3; ++i) client.keep_alive(400ms, remaining);
-      client.time += pause;
-      client.request();
-      const auto reminder = client.detector.echo_for_reminder(client.stamp());
-      if (remaining == Conversation::kValid) REQUIRE_FALSE(reminder);
-      client.keep_alive(reminder.value_or(client.stamp()).boot + 400ms - client.stamp().boot);
-      REQUIRE_FALSE(client.release_is_lost());
-    }
-  }
-}
-
-TEST_CASE("loss: short promises do not put an idle old library in doubt") {
-  for (Duration remaining = 550ms; remaining <= Conversation::kValid; remaining += 50ms) {
-    CAPTURE(remaining.count());
-    Conversation client;
-    const Duration end = client.time + 40s;
-    int keepalives = 0;
-    for (base::Instant echo = client.stamp(); client.time < end; ++keepalives) {
-      // The client's timer is 15 % slow.
-      client.keep_alive(std::max<Duration>(echo.boot + 460ms - client.stamp().boot, 1ms),
-                        remaining);
-      REQUIRE_FALSE(client.release_is_lost());
-      echo = client.detector.echo_for_reminder(client.stamp()).value_or(client.stamp());
-    }
-    CHECK(keepalives <= (remaining >= 1s ? 100 : 200));
-  }
-}
-
 TEST_CASE("loss: an exit is judged by the deadline that the client has certainly read") {
   Conversation client;
-  client.detector.on_current_library();
   CHECK_FALSE(client.exit_is_lost(1100ms));
   CHECK(client.exit_is_lost(1300ms));
   client.keep_alive(1s);
@@ -119,7 +88,6 @@ TEST_CASE("loss: an exit is judged by the deadline that the client has certainly
 
 TEST_CASE("loss: a keep-alive that arrives late does not make the following exit look early") {
   Conversation client;
-  client.detector.on_current_library();
   client.delay = 1200ms;
   client.keep_alive(1600ms);
   CHECK(client.exit_is_lost());
@@ -127,7 +95,6 @@ TEST_CASE("loss: a keep-alive that arrives late does not make the following exit
 
 TEST_CASE("loss: either clock can end a long lease, and the client's may be faster than ours") {
   Conversation client;
-  client.detector.on_current_library();
   for (int i = 0; i < 2; ++i) client.keep_alive(400ms, 10min);
   CHECK_FALSE(client.exit_is_lost(5min));
   CHECK(client.exit_is_lost(9min));
@@ -137,7 +104,6 @@ TEST_CASE("loss: either clock can end a long lease, and the client's may be fast
 
 TEST_CASE("loss: a reported loss counts until the library withdraws it") {
   Conversation client;
-  client.detector.on_current_library();
   CHECK(client.detector.lost_at_close(client.now(), {true}));
   client.detector.on_loss_report(2);
   client.idle(10);
@@ -150,49 +116,12 @@ TEST_CASE("loss: a reported loss counts until the library withdraws it") {
   CHECK_FALSE(client.close_is_lost());
 }
 
-TEST_CASE("loss: an old library is suspected after a lapse until its queue must be empty") {
-  Conversation client;
-  CHECK(client.release_is_lost(true, flag::invalidate_value));
-  client.keep_alive(1600ms);
-  for (int i = 0; i < 5; ++i) client.keep_alive(20ms);
-  CHECK(client.release_is_lost());
-  CHECK(client.release_is_lost(true, flag::force));
-  CHECK_FALSE(client.release_is_lost(true));
-  CHECK_FALSE(client.detector.lost_at_release({RequestId{2}, {}, flag::force}, false));
-  CHECK(client.exit_is_lost());
-  SUBCASE("it is idle") {
-    client.idle(2);
-  }
-  SUBCASE("it is busy") {
-    for (int i = 0; i < 1000; ++i) client.request(protocol::kInFlightMax);
-    CHECK(client.release_is_lost());
-    for (int i = 0; i < 30; ++i) client.request(10);
-  }
-  CHECK_FALSE(client.release_is_lost());
-  CHECK_FALSE(client.exit_is_lost());
-}
-
 TEST_CASE("loss: a resumed client is suspected until it shows that it has lost nothing") {
   CHECK(LossDetector().lost_at_close({}, {}));
   Conversation client(true);
   CHECK(client.exit_is_lost());
-  SUBCASE("the current library") {
-    client.detector.on_current_library();
-  }
-  SUBCASE("an old library without new requests") {
-    client.detector.on_old_library(RequestId{client.last}, true);
-  }
-  SUBCASE("an old library with a new request") {
-    client.detector.on_old_library(RequestId{client.last + 1}, false);
-    client.request();
-    CHECK(client.release_is_lost());
-    client.request();
-  }
-  SUBCASE("the first library") {
-    client.request();
-    CHECK(client.release_is_lost());
-    client.idle(2);
-  }
+  CHECK(client.close_is_lost());
+  client.detector.on_current_library();
   CHECK_FALSE(client.release_is_lost());
   CHECK_FALSE(client.exit_is_lost());
 }
@@ -207,16 +136,6 @@ TEST_CASE("loss: a deadline that passes while the client has no locks means noth
   CHECK_FALSE(client.release_is_lost());
   CHECK_FALSE(client.close_is_lost());
   CHECK(client.detector.lost_at_expiry());
-}
-
-TEST_CASE("loss: an old lockctl run may have stopped its command although the lease recovered") {
-  Conversation client;
-  client.keep_alive(400ms, 1200ms);
-  client.idle(2);
-  CHECK(client.close_is_lost());
-  CHECK_FALSE(client.release_is_lost());
-  client.idle(3);
-  CHECK_FALSE(client.close_is_lost());
 }
 
 }  // namespace

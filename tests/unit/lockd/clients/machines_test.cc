@@ -15,9 +15,8 @@ protocol::ChangeMember removal_of_host() {
 
 Holder open_forwarded(RecoveryRig& rig) {
   Holder holder{&rig.cluster.connect(RecoveryRig::kHost, Peer{0, 0, 41}, ++rig.processes)};
+  holder.client->pid = 42;
   holder.client->hello();
-  holder.client->send(protocol::ProcessId{42});
-  holder.client->send(protocol::Capabilities{{}, false, false, true});
   return holder;
 }
 
@@ -118,7 +117,7 @@ TEST_CASE("a machine that may have holders stays in the member set [safety rules
 
 TEST_CASE("a recovered cluster has no lockspace for members only [safety rule 135]") {
   RecoveryRig lost;
-  Cluster recovered(1, false, kNewestFormat);
+  Cluster recovered(1);
   recovered.configure = [&](std::size_t, ReplicaConfig& config) {
     config.inherited = lost.cluster.daemon(0).replica().member_set();
   };

@@ -17,7 +17,7 @@ using liblock::protocol::MemberChange;
 
 // Three members, and somebody who asks the first one.
 struct Asked : World {
-  Asked() : World(3, [](ReplicaConfig& config) { config.reads = kFormatOfSets; }) {
+  Asked() : World(3, [](ReplicaConfig& config) { config.reads = kNewestFormat; }) {
     start_all();
     carry_changes();
     requests = std::make_unique<MemberRequests>(MemberRequestsConfig{}, (*this)[1].self, replica(1),
@@ -60,7 +60,7 @@ TEST_CASE("a node that removes itself answers that this is done") {
   CHECK(world.ask(MemberChange::remove, 2) == ChangeOutcome::refused);
 }
 
-TEST_CASE("members are told by name, in a cluster with older versions too") {
+TEST_CASE("members are told by name") {
   Asked world;
   const auto now = [&] { return world.now(world[1]); };
   const auto names = [&] { return world.requests->answer(liblock::protocol::NamesQuery{5}).names; };
@@ -72,14 +72,13 @@ TEST_CASE("members are told by name, in a cluster with older versions too") {
   world.carry_changes();
   CHECK(world.requests->answer(now(), Peer{}, wish).outcome == ChangeOutcome::done);
   CHECK(names() == std::vector<liblock::protocol::NodeName>{{base::NodeId{2}, "db2"}});
-  CHECK(world.replica(3).members().in_force->format == kFormatOfSets);
   Peer somebody;
   somebody.uid = 1000;
   wish.name = "mine";
   CHECK(world.requests->answer(now(), somebody, wish).outcome == ChangeOutcome::refused);
 }
 
-TEST_CASE("both old and new versions of lockctl can recognise a refusal for lack of a majority") {
+TEST_CASE("lockctl can recognise a refusal for lack of a majority") {
   Asked world;
   world.crash(2);
   world.crash(3);
@@ -88,7 +87,6 @@ TEST_CASE("both old and new versions of lockctl can recognise a refusal for lack
   const auto now = world.now(world[1]);
   const auto answer = world.requests->answer(now, Peer{}, ChangeMember{});
   CHECK(answer.outcome == ChangeOutcome::refused);
-  // Versions up to 0.8.0 match this prefix. Later ones look at the two fields below.
   CHECK(answer.text.starts_with("no majority here"));
   CHECK(world.replica(1).table() == nullptr);
   CHECK(world.requests->answer(now, liblock::protocol::ClusterQuery{}).waits.empty());
@@ -98,7 +96,7 @@ TEST_CASE("a node of another cluster is not added") {
   Asked world;
   Notice notice;
   notice.sender = {base::NodeId{4}, base::Incarnation{1}};
-  notice.reads = notice.in_use = kFormatOfSets;
+  notice.reads = notice.in_use = kNewestFormat;
   notice.founded = {2, base::NodeId{4}, 9};
   world.replica(1).handle_notice(world.now(world[1]), notice);
   CHECK(world.ask(MemberChange::add, 4) == ChangeOutcome::refused);

@@ -35,20 +35,17 @@ TEST_CASE("a minimum hold goes before waiters, and each interval counts once") {
 }
 
 TEST_CASE("a program ends its own minimum hold, but only while it has the lock") {
-  for (const Format format : {Format{12}, kNewestFormat}) {
-    Bench bench;
-    bench.use(format);
-    Client holder = bench.client(kOne, 1);
-    Client rival = bench.client(kTwo, 1);
-    const Reply lock = bench.acquire(holder, "a");
-    const Reply queued = bench.acquire(rival, "a");
-    CHECK(keep_for(bench, holder, lock, 1000) == Status::done);
-    CHECK(keep_for(bench, rival, queued, KeepLock::kEnd) == Status::no_such_lock);
-    const bool ends = format >= feature::own_hold_ends.format;
-    CHECK(keep_for(bench, holder, lock, KeepLock::kEnd) == (ends ? Status::done : Status::invalid));
-    CHECK(bench.state.minimum_holds().all().empty() == ends);
-    CHECK(only<Settled>(bench.release_effects(holder, lock)).size() == (ends ? 1 : 0));
-  }
+  Bench bench;
+  bench.use(kNewestFormat);
+  Client holder = bench.client(kOne, 1);
+  Client rival = bench.client(kTwo, 1);
+  const Reply lock = bench.acquire(holder, "a");
+  const Reply queued = bench.acquire(rival, "a");
+  CHECK(keep_for(bench, holder, lock, 1000) == Status::done);
+  CHECK(keep_for(bench, rival, queued, KeepLock::kEnd) == Status::no_such_lock);
+  CHECK(keep_for(bench, holder, lock, KeepLock::kEnd) == Status::done);
+  CHECK(bench.state.minimum_holds().all().empty());
+  CHECK(only<Settled>(bench.release_effects(holder, lock)).size() == 1);
 }
 
 TEST_CASE("a minimum hold needs an exclusive lock and a time within the limit") {
@@ -95,7 +92,7 @@ protocol::Reply lock_and_keep(Cluster& cluster, std::uint32_t milliseconds) {
 }
 
 TEST_CASE("a minimum hold lasts its time and ends, although every node is restarted") {
-  Cluster cluster(3, false, kNewestFormat);
+  Cluster cluster(3);
   REQUIRE(lock_and_keep(cluster, 400'000).answer == protocol::Answer::done);
   const auto locks = [&] { return cluster.daemon(0).replica().table()->counts().locks; };
   cluster.pass(301s);
@@ -109,13 +106,6 @@ TEST_CASE("a minimum hold lasts its time and ends, although every node is restar
   CHECK(locks() == 1);
   cluster.pass(10s);
   CHECK(locks() == 0);
-}
-
-TEST_CASE("an older cluster refuses a minimum hold, and says why") {
-  Cluster cluster(3, false, feature::minimum_holds.format - 1);
-  const protocol::Reply refused = lock_and_keep(cluster, 1000);
-  CHECK(refused.answer == protocol::Answer::invalid);
-  CHECK(refused.advice.find("minimum holds need cluster format 10") != std::string::npos);
 }
 
 }  // namespace

@@ -11,7 +11,7 @@ namespace {
 struct MissedRig : Bench {
   using Mode = dlm::Mode;
 
-  explicit MissedRig(Format format = kNewestFormat) { use(format); }
+  MissedRig() { use(kNewestFormat); }
 
   Reply lock(Client& by, Mode mode, base::LockFlags flags = 0) {
     return reply(apply(by.at, Acquire{by.request(by.next++), "default", "x", mode, flags, {}, 0}));
@@ -42,25 +42,22 @@ struct MissedRig : Bench {
   Client other = client(kTwo, 1);
 };
 
-TEST_CASE("a missed grant has its notes in every format [safety rule 84]") {
+TEST_CASE("a missed grant has its notes [safety rule 84]") {
   using dlm::Mode;
-  for (Format format = 2; format <= kNewestFormat; ++format) {
-    CAPTURE(format);
-    MissedRig rig(format);
-    const Reply held = rig.lock(rig.other, Mode::ex);
-    const Reply queued = rig.lock(rig.late, Mode::ex, base::lock_flag::or_pr);
-    rig.acknowledge();
-    CHECK(rig.result(queued.request, queued, Mode::ex).status == Status::queued);
-    rig.convert(rig.other, held, Mode::pr);
-    CHECK(rig.result(queued.request, queued, Mode::ex).notes == base::grant_note::other_mode);
+  MissedRig rig;
+  const Reply held = rig.lock(rig.other, Mode::ex);
+  const Reply queued = rig.lock(rig.late, Mode::ex, base::lock_flag::or_pr);
+  rig.acknowledge();
+  CHECK(rig.result(queued.request, queued, Mode::ex).status == Status::queued);
+  rig.convert(rig.other, held, Mode::pr);
+  CHECK(rig.result(queued.request, queued, Mode::ex).notes == base::grant_note::other_mode);
 
-    rig.convert(rig.other, held, Mode::ex);
-    const RequestId upgrade =
-        rig.convert(rig.late, queued, Mode::ex, base::lock_flag::demote_on_deadlock);
-    rig.acknowledge();
-    rig.convert(rig.other, held, Mode::nl);
-    CHECK(rig.result(upgrade, queued, Mode::ex).notes == base::grant_note::demoted);
-  }
+  rig.convert(rig.other, held, Mode::ex);
+  const RequestId upgrade =
+      rig.convert(rig.late, queued, Mode::ex, base::lock_flag::demote_on_deadlock);
+  rig.acknowledge();
+  rig.convert(rig.other, held, Mode::nl);
+  CHECK(rig.result(upgrade, queued, Mode::ex).notes == base::grant_note::demoted);
 }
 
 TEST_CASE_FIXTURE(MissedRig, "a missed grant has the value and the mark of its own moment") {

@@ -59,8 +59,7 @@ Story story(Client& client) {
 struct Processes {
   Cluster cluster;
 
-  explicit Processes(std::size_t nodes = 3, Format reads = kNewestFormat)
-      : cluster(nodes, false, reads) {
+  explicit Processes(std::size_t nodes = 3) : cluster(nodes) {
     cluster.form_all();
     cluster.pass(5s);
   }
@@ -228,19 +227,29 @@ TEST_CASE_FIXTURE(Processes, "each gets the code for what it does wrong, and the
 }
 
 TEST_CASE("a node has a limit of processes in a group") {
-  Processes old(3, 11);
-  Client& one = old.cluster.connect(0, 0);
-  one.hello(protocol::HelloKind::evs);
-  for (std::uint32_t pid = 1; pid <= evs::kUnnumberedProcessLimits.in_group; ++pid) {
-    REQUIRE_FALSE(Processes::enter(one, pid).has_value());
-  }
-  CHECK(Processes::enter(one, 1000) == protocol::EvsDenial::too_many);
-  CHECK_FALSE(Processes::enter(one, 1000, key_of("other")).has_value());
+  Processes processes(1);
+  processes.cluster.unheard = {0};  // A thousand views would only cost time.
+  Client* one = nullptr;
+  const auto enter = [&](std::uint32_t pid, const base::GroupKey& group) {
+    if (pid % evs::kGroupsMax == 1) {
+      one = &processes.cluster.connect(0, 0);
+      one->hello(protocol::HelloKind::evs);
+    }
+    return Processes::enter(*one, pid, group);
+  };
+  constexpr std::uint32_t kLimit = evs::kProcessLimits.in_group;
+  for (std::uint32_t pid = 1; pid <= kLimit; ++pid) REQUIRE_FALSE(enter(pid, kChat));
+  CHECK(enter(kLimit + 1, kChat) == protocol::EvsDenial::too_many);
+  CHECK_FALSE(enter(kLimit + 2, key_of("other")));
 }
 
-TEST_CASE("a cluster with old members has no process groups") {
-  Processes old(3, kFormatOfRights);
-  CHECK(Processes::enter(old.instance(0), 1) == protocol::EvsDenial::too_old);
+TEST_CASE("a node has no process groups until it has a member set") {
+  Cluster cluster(3);
+  Client& client = cluster.connect(0);
+  client.hello(protocol::HelloKind::evs);
+  CHECK(Processes::enter(client, 1) == protocol::EvsDenial::too_old);
+  cluster.form_all();
+  CHECK_FALSE(Processes::enter(client, 1));
 }
 
 TEST_CASE("who is gone before the groups are settled is heard anew when it comes back") {

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "lockd/clients/sessions/old_libraries.h"
 #include "tests/unit/lockd/clients/rights_rig.h"
 
 namespace lockd::test {
@@ -12,20 +11,16 @@ namespace {
 
 // A program at the first node that holds the lock "a", and one at the third node that wants it.
 struct Promise {
-  explicit Promise(Format format = kNewestFormat) : cluster(3, false, format) {
+  Promise() : cluster(3) {
     cluster.form_all();
     cluster.pass(5s);
-    holder = &cluster.connect(0, 0, 1);
-    holder->hello();
+    holder = &cluster.open(0, 0, 1, kCaches);
     welcome = holder->next<protocol::Welcome>().value();
     rival = &cluster.open(2, 0, 2);
   }
 
   void hold(bool cached) {
-    if (cached) {
-      holder->send(kCaches);
-      RightsRig::earn(*holder, "a");
-    }
+    if (cached) RightsRig::earn(*holder, "a");
     lock = RightsRig::take(*holder, "a");
     REQUIRE(lock.under_right == cached);
     renew();
@@ -38,9 +33,11 @@ struct Promise {
     deadline = note.echo.boot + note.remaining;
   }
 
-  Client& resume_at(std::size_t node) {
+  Client& resume_at(std::size_t node, bool answers_welcome = true) {
     Client& again = cluster.connect(node, 0, 1);
     again.last_request = holder->last_request;
+    again.library = holder->library;
+    again.answers_welcome = answers_welcome;
     again.resume(welcome);
     REQUIRE(again.next<protocol::Welcome>().value().resumed);
     holder = &again;
@@ -65,10 +62,6 @@ struct Promise {
     request.stamp = cluster.now;
     client.send(request);
     return request.request;
-  }
-
-  void release(base::LockFlags flags) {
-    send(*holder, protocol::Release{{}, {lock.request, lock.token, flags, {}}});
   }
 
   // The holder uses a lockspace, which another program at its node leaves by force.
@@ -107,7 +100,7 @@ TEST_CASE("the end of a forwarder frees no lock before its deadline [safety rule
   promise.hold(false);
   SUBCASE("on the first connection") {}
   SUBCASE("before a resumed client has stated its process id") {
-    promise.resume_at(1);
+    promise.resume_at(1, false);
   }
   promise.holder->hang_up();
   promise.check_rival_waits();
@@ -220,90 +213,9 @@ TEST_CASE("a conversion that is granted after a forced leave frees nothing [safe
   promise.check_rival_waits();
 }
 
-TEST_CASE("before format 6 a forced leave is refused while other programs hold locks") {
-  Promise promise(kFormatOfSlots);
-  promise.hold(false);
-  const protocol::Reply refused = promise.leave_by_force();
-  CHECK(refused.answer == protocol::Answer::busy);
-  CHECK(refused.advice.find("finish the update") != std::string::npos);
-
-  promise.release(0);
-  const protocol::LeaveLockspace leave{{}, {true, "space"}};
-  CHECK(promise.ask(promise.cluster.open(0, 0, 5), leave).answer == protocol::Answer::done);
-}
-
-TEST_CASE("an old library gets no cached lock [safety rule 67]") {
-  Promise promise;
-  promise.holder->send(protocol::UnderRights{{}, true});
-  RightsRig::earn(*promise.holder, "a", 10);
-  CHECK(promise.cluster.daemon(0).rights().given == 0);
-}
-
-TEST_CASE("an old library's release of a lost lock waits for the margin [safety rule 13]") {
-  Promise promise;
-  promise.hold(false);
-  promise.cluster.pass(promise.deadline - promise.cluster.now.boot);
-  SUBCASE("on the same connection") {}
-  SUBCASE("after a resume") {
-    promise.holder->hang_up(HangUp::broken);
-    promise.resume_at(1);
-  }
-  promise.release(0);
-  const base::RequestId behind = promise.holder->acquire("b");
-  CHECK_FALSE(promise.holder->answer(behind).has_value());
-  promise.check_rival_waits();
-  CHECK(promise.holder->answer(behind).value().answer == protocol::Answer::granted);
-}
-
-TEST_CASE("later requests of an old library do not postpone its delayed release") {
-  base::LockFlags flags = 0;
-  SUBCASE("they seem to be late") {}
-  SUBCASE("they invalidate value blocks") {
-    flags = base::lock_flag::invalidate_value;
-  }
-  Promise promise;
-  promise.hold(false);
-  promise.cluster.pass(promise.deadline - promise.cluster.now.boot);
-  promise.release(0);
-  const base::RequestId release = promise.holder->last_request;
-  for (int i = 0; i < 8; ++i) {
-    promise.cluster.pass(promise.cluster.config().lease_margin / 4);
-    promise.release(flags);
-  }
-  CHECK(promise.holder->answer(release).has_value());
-  CHECK_FALSE(promise.holder->answer(promise.holder->last_request).has_value());
-}
-
-TEST_CASE("an old library that keeps its lease is not delayed") {
-  Promise promise;
-  promise.hold(false);
-  for (int i = 0; i < 20; ++i) {
-    promise.cluster.pass(450ms);
-    promise.renew();
-  }
-  RightsRig::give(*promise.holder, promise.lock);
-  for (int i = 0; i < 20; ++i) {
-    promise.lock = RightsRig::take(*promise.holder, "a");
-    promise.holder->acknowledged = promise.holder->last_request;
-    promise.cluster.pass(300ms);
-    RightsRig::give(*promise.holder, promise.lock);
-  }
-}
-
-TEST_CASE("a lock that an old library gave up with its connection waits for its deadline") {
-  Promise promise;
-  promise.hold(false);
-  promise.holder->hang_up(HangUp::broken);
-  Client& again = promise.resume_at(1);
-  again.send(protocol::UnderRights{base::RequestId{base::value(again.last_request) + 1}});
-  promise.release(base::lock_flag::invalidate_value);
-  promise.check_rival_waits();
-}
-
 TEST_CASE("the retry of a cached grant is granted, even if the table would refuse a new lock") {
   RightsRig rig;
-  Client& client = rig.cluster.open(0, 1000, 1);
-  client.send(kCaches);
+  Client& client = rig.cluster.open(0, 1000, 1, kCaches);
   RightsRig::earn(client, "a");
   const base::RequestId before = client.last_request;
   const RightsRig::Lock first = RightsRig::take(client, "a");
@@ -347,30 +259,6 @@ TEST_CASE("the table refuses an adoption that the daemon could not check") {
     CHECK(adopter.answer(request).value().answer ==
           (heir == 1001 ? protocol::Answer::not_permitted : protocol::Answer::granted));
   }
-}
-
-TEST_CASE("delayed requests of an old library keep their order when a resume repeats them") {
-  Promise promise;
-  SessionsConfig config;
-  config.margin = 200ms;
-  OldLibraries old(config, promise.cluster.daemon(0).replica());
-  const SessionId session{7};
-  base::Instant now;
-  old.add(session);
-  protocol::Release lost;
-  lost.request = RequestId{3};
-  lost.flags = base::lock_flag::invalidate_value;
-  old.on(now, session, lost);
-  REQUIRE(old.delays(now, session, RequestId{3}, true));
-
-  // Request 1 is an acquire whose answer was lost, and request 4 releases that lock by force.
-  for (const std::uint64_t request : {4u, 1u, 3u, 4u}) {
-    CHECK(old.delays(now, session, RequestId{request}, request != 1));
-  }
-  now = now + 1s;
-  std::vector<std::uint64_t> order;
-  for (const auto& due : old.take_due(now)) order.push_back(base::value(due.request));
-  CHECK(order == std::vector<std::uint64_t>{1, 3, 4});
 }
 
 }  // namespace

@@ -48,32 +48,15 @@ struct RetainingRig : LeaseRig {
     CHECK_MESSAGE(advice.find(text) != std::string::npos, advice);
   }
 
-  Client& gateway(protocol::HelloKind kind) {
+  Client& gateway() {
     Client& client = cluster.connect(0, 0);
     client.send(protocol::ActFor{"billing"});
-    client.hello(kind);
+    client.hello(protocol::HelloKind::query);
     return client;
   }
 };
 
 namespace operations = liblock::operations;
-
-TEST_CASE("retaining: an old library near its deadline is told to renew again at once") {
-  RetainingRig rig;
-  Holder old{&rig.cluster.connect(0, 0)};
-  old.client->hello();
-  RightsRig::take(*old.client, "a");
-  LeaseRig::renew(old);
-  rig.cluster.pass(10ms);
-  const base::Duration remaining = LeaseRig::renew(old);
-  CHECK_FALSE(old.client->next<protocol::State>());
-
-  rig.cluster.pass(remaining - 100ms);
-  LeaseRig::renew(old);
-  const auto reminder = old.client->next<protocol::State>();
-  REQUIRE(reminder);
-  CHECK(reminder->note.echo.boot + reminder->note.remaining < old.deadline - remaining / 2);
-}
 
 TEST_CASE("retaining: CLOSE says how the session has ended") {
   RetainingRig rig;
@@ -109,42 +92,41 @@ TEST_CASE("retaining: CLOSE says how the session has ended") {
   CHECK(rig.events<NewFailure>().size() == 3 * expected.size());
 }
 
-TEST_CASE("retaining: a close does not free a lost lock whose release is still delayed") {
+TEST_CASE("retaining: a close does not change the meaning of a release that is not ordered yet") {
   RetainingRig rig;
-  Client& client = rig.cluster.connect(0, 0);
-  client.hello();
-  const auto lock = RightsRig::take(client, "a");
-  client.send(protocol::Release{{RequestId{2}, lock.request, rig.cluster.now},
-                                {lock.request, lock.token, base::lock_flag::invalidate_value}});
-  CHECK(rig.causes().empty());
-  client.send(protocol::Close{});
-  CHECK(rig.causes() == Causes{FailureCause::lost});
+  const Holder holder = rig.hold(0, "a");
+  base::LockFlags flags = base::lock_flag::lost;
+  Causes expected{FailureCause::lost};
+  SUBCASE("the lock was lost") {}
+  SUBCASE("its work was aborted") {
+    flags = base::lock_flag::aborted;
+    expected = {FailureCause::died};
+  }
+
+  // The daemon submits no request while it resumes a session that has become an orphan.
+  rig.cluster.break_ring(0);
+  rig.cluster.form({1, 2});
+  rig.cluster.send_room = ReplicaConfig().chunk_bytes;
+  rig.cluster.form_all();
+  holder.client->send(protocol::Release{{RequestId{9}, {}, rig.cluster.now},
+                                        {holder.lock.request, holder.lock.token, flags}});
+  REQUIRE(rig.causes().empty());
+  holder.client->send(protocol::Close{});
+  rig.cluster.send_room = evs::kMessageBytesMax;
+  rig.cluster.pass(50ms);
+  CHECK(rig.causes() == expected);
 }
 
-TEST_CASE("retaining: an exit does not retain a lock whose ordinary release is still delayed") {
+TEST_CASE("retaining: an exit does not retain a lock whose ordinary release is not ordered yet") {
   RetainingRig rig;
-  Holder holder = rig.hold(0, "a");
-  rig.resume(holder, 1);
+  const Holder holder = rig.hold(0, "a");
+  rig.cluster.unheard = {0};
   REQUIRE_FALSE(
       holder.client->answer(holder.client->release(holder.lock.request, holder.lock.token)));
   holder.client->hang_up();
+  rig.cluster.unheard.clear();
+  rig.cluster.settle();
   CHECK(rig.table().counts().locks == 0);
-}
-
-TEST_CASE("retaining: a close does not free a lock whose aborted release is still delayed") {
-  RetainingRig rig;
-  Holder holder = rig.hold(0, "a");
-  rig.resume(holder, 1);
-  holder.client->send(
-      protocol::Release{{RequestId{9}, {}, rig.cluster.now},
-                        {holder.lock.request, holder.lock.token, base::lock_flag::aborted}});
-  SUBCASE("of an unknown library") {}
-  SUBCASE("of a current library, whose close is orderly") {
-    holder.client->send(protocol::Capabilities{RequestId{9}, false, false, true});
-  }
-  REQUIRE(rig.causes().empty());
-  holder.client->send(protocol::Close{});
-  CHECK(rig.causes() == Causes{FailureCause::died});
 }
 
 TEST_CASE("retaining: a keep-alive withdraws the confirmation that its machine was fenced") {
@@ -197,8 +179,7 @@ TEST_CASE("retaining: the release of a lost lock leaves no cache entry") {
 
 TEST_CASE("retaining: a mark recalls cached and lent locks, and no more are cached") {
   RetainingRig rig(false);
-  Client& client = rig.cluster.open(1, 0);
-  client.send(protocol::Capabilities{{}, true, true, true});
+  Client& client = rig.cluster.open(1, 0, 1, kBorrows);
   RightsRig::earn(client, "lent", 4);
   REQUIRE(client.next<protocol::Lent>());
   RightsRig::earn(client, "unused");
@@ -207,17 +188,6 @@ TEST_CASE("retaining: a mark recalls cached and lent locks, and no more are cach
   CHECK(rig.table().counts().rights == 0);
   RightsRig::earn(client, "lent", 4);
   CHECK_FALSE(RightsRig::take(client, "lent").under_right);
-}
-
-TEST_CASE("retaining: an old gateway gets no new lock, and cannot free one") {
-  RetainingRig rig(false);
-  Client& gateway = rig.gateway(protocol::HelloKind::open);
-  gateway.send(protocol::Capabilities{});
-  const auto lock = RightsRig::take(gateway, "a");
-  rig.mark();
-  rig.check_advice(gateway, operations::Acquire{"default", "b"}, "lockd-web is too old");
-  RightsRig::give(gateway, lock);
-  CHECK(rig.causes() == Causes{FailureCause::lost});
 }
 
 TEST_CASE("retaining: a program behind an agent learns why it cannot join") {
@@ -230,7 +200,7 @@ TEST_CASE("retaining: a program behind an agent learns why it cannot join") {
 
 TEST_CASE("retaining: an HTTP session frees locks only before its deadline") {
   RetainingRig rig;
-  Client& gateway = rig.gateway(protocol::HelloKind::query);
+  Client& gateway = rig.gateway();
   gateway.send(protocol::HttpOpen{1, 4000, false, "job", "192.0.2.1"});
   const auto opened = gateway.next<protocol::HttpAnswer>().value();
   const auto operate = [&](HttpOperation::Kind kind, std::uint64_t lock) {

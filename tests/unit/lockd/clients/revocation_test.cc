@@ -176,17 +176,6 @@ TEST_CASE("only an owner of a node revokes, and never a daemon's own session [sa
   CHECK(rig.revoke({house, entry.lock.acquired_by, entry.token, true}) == Answer::not_permitted);
 }
 
-TEST_CASE("an older cluster format refuses a revocation") {
-  LeaseRig rig(2s, Format{11});
-  Holder holder = rig.hold(0, "a");
-  const protocol::Reply reply = rig.ask(
-      *rig.open(1).client,
-      protocol::Revoke{{}, {holder.welcome.session, holder.lock.request, holder.lock.token}});
-  CHECK(reply.answer == Answer::invalid);
-  CHECK(reply.advice.find("cluster format 12") != std::string::npos);
-  CHECK(LeaseRig::renew(holder) > 1s);
-}
-
 TEST_CASE("an ordinary user cannot use the lockspace of lockd-restart") {
   LeaseRig rig;
   Client& user = *rig.open(0, {}, 1000).client;

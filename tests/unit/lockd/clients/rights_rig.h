@@ -1,4 +1,4 @@
-// Three daemons in the newest format, and clients that use cached and lent locks.
+// Three daemons, and clients that use cached and lent locks.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -10,7 +10,8 @@
 
 namespace lockd::test {
 
-inline constexpr protocol::Capabilities kCaches{{}, true, false};
+inline constexpr Library kCaches{.caches = true};
+inline constexpr Library kBorrows{.caches = true, .borrows = true};
 
 struct RightsRig {
   Cluster cluster;
@@ -19,16 +20,13 @@ struct RightsRig {
       : cluster(3, false, kNewestFormat, token_range) {
     cluster.form_all();
     cluster.pass(5s);
-    REQUIRE(table(0).has(feature::rights));
   }
 
   const State& table(std::size_t node) { return *cluster.daemon(node).replica().table(); }
   const RightsStatistics& rights(std::size_t node) { return cluster.daemon(node).rights(); }
 
   Client& open(std::size_t node, std::uint8_t process) {
-    Client& client = cluster.open(node, 0, process);
-    client.send(kCaches);
-    return client;
+    return cluster.open(node, 0, process, kCaches);
   }
 
   struct Lock {
@@ -65,8 +63,7 @@ struct Borrower {
   protocol::LentWord word;
 
   Borrower(RightsRig& of, std::size_t node, std::uint8_t process, const std::string& name = "a")
-      : rig(of), client(of.cluster.open(node, 0, process)) {
-    client.send(protocol::Capabilities{{}, true, true});
+      : rig(of), client(of.cluster.open(node, 0, process, kBorrows)) {
     borrow(name);
   }
 

@@ -59,18 +59,6 @@ TEST_CASE("what one node uses again and again it grants without a word to the ot
   CHECK(rig.rights(0).given >= 2);
 }
 
-TEST_CASE("no node asks for a right while the format of the cluster is older") {
-  for (const Format format : {kFormatOfLists, kFormatOfShares, kFormatOfRights, kFormatOfSlots}) {
-    Cluster cluster(3, false, format);
-    cluster.form_all();
-    cluster.pass(5s);
-    Client& client = cluster.open(0, 0, 1);
-    client.send(kCaches);
-    Rig::earn(client, "a", 10);
-    CHECK(cluster.daemon(0).rights().given == 0);
-  }
-}
-
 TEST_CASE("who asks at another node waits for a turn of the ring, and then for the holder") {
   Rig rig;
   Client& client = rig.open(0, 1);
@@ -177,7 +165,9 @@ TEST_CASE(
   Rig rig;
   Client& client = rig.open(0, 1);
   rig.earn(client, "a");
-  client.send(protocol::Capabilities{base::RequestId{base::value(client.last_request) + 1}, true});
+  client.last_request = base::RequestId{base::value(client.last_request) + 1};
+  client.introduce();
+  client.last_request = client.acknowledged;
   const Rig::Lock lock = rig.take(client, "a");
   CHECK_FALSE(lock.under_right);
   rig.give(client, lock);
@@ -357,9 +347,8 @@ TEST_CASE("a daemon grants nothing from a cache entry that ended while it was aw
 
 TEST_CASE("who has gone on at another daemon is not put into the table [safety rule 67]") {
   Rig rig;
-  Client& client = rig.cluster.open(0, 0, 1);
+  Client& client = rig.open(0, 1);
   const protocol::Welcome welcome = client.next<protocol::Welcome>().value();
-  client.send(kCaches);
   rig.earn(client, "a");
   REQUIRE(rig.take(client, "a").under_right);
   rig.cluster.break_ring(0);
@@ -374,9 +363,8 @@ TEST_CASE("who has gone on at another daemon is not put into the table [safety r
 
 TEST_CASE("who has gone on at another daemon gets nothing under a right [safety rule 64]") {
   Rig rig(dlm::kTokensOfRight / 2);
-  Client& client = rig.cluster.open(0, 0, 1);
+  Client& client = rig.open(0, 1);
   const protocol::Welcome welcome = client.next<protocol::Welcome>().value();
-  client.send(kCaches);
   rig.earn(client, "a");
 
   // Another right uses up all tokens, so the daemon tells nothing of what its table has since.

@@ -279,7 +279,7 @@ TEST_CASE("nothing is told as the outcome of a session that has ended before it 
 }
 
 TEST_CASE("an arrival of a session that has ended is never told to be taken back") {
-  Cluster cluster(1, false, kNewestFormat);
+  Cluster cluster(1);
   cluster.form_all();
   cluster.pass(5s);
   Client& a = cluster.open(0, 0, 1);

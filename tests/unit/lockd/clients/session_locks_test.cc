@@ -80,7 +80,7 @@ struct Pair {
 }  // namespace
 
 TEST_CASE("requests that name themselves or each other as their lock are all answered") {
-  Cluster cluster(1, false, kNewestFormat);
+  Cluster cluster(1);
   cluster.form_all();
   cluster.pass(5s);
   const auto requests = [&](std::uint64_t id, RequestId lock) -> std::vector<protocol::Request> {
@@ -279,7 +279,7 @@ TEST_CASE("the ring of a deadlock is told before the answer to its victim") {
 }
 
 TEST_CASE("a search for a deadlock that one daemon has not finished goes on at the next one") {
-  Cluster cluster(2, false, kNewestFormat);
+  Cluster cluster(2);
   cluster.limit_looks(1);
   cluster.form_all();
   cluster.pass(5s);

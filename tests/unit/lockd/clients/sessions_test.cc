@@ -268,7 +268,6 @@ TEST_CASE("a daemon that was slow tells a client no grant that has gone on elsew
   CHECK(elsewhere.next<protocol::Welcome>().has_value());
   SUBCASE("and is still there") {}
   SUBCASE("and has ended there") {
-    elsewhere.send(protocol::Capabilities{waits.last_request});
     elsewhere.hang_up();
   }
   cluster.standing_still.clear();
@@ -309,7 +308,6 @@ TEST_CASE(
   CHECK(again.answer(wait).value().answer == Answer::queued);
   second.release(other, other_granted.token);
   CHECK(again.answer(wait).value().answer == Answer::granted);
-  again.send(protocol::Capabilities{again.last_request});
   CHECK(again.answer(again.release(lock, granted.token)).value().answer == Answer::released);
 }
 
@@ -654,6 +652,7 @@ TEST_CASE("after a resume a try that may be a repetition is never said not to be
   cluster.form_all();
   Client& client = cluster.open(0);
   const auto welcome = client.next<protocol::Welcome>().value();
+  client.acquire("a", true);
   client.hang_up(HangUp::broken);
   Client& again = cluster.connect(0);
   again.resume(welcome);
@@ -739,7 +738,6 @@ TEST_CASE(
   again.last_request = client.last_request;
   again.resume(welcome);
   CHECK(again.next<protocol::Welcome>().value().resumed);
-  again.send(protocol::Capabilities{again.last_request});
   CHECK(again.answer(again.release(lock, granted.token)).value().answer == Answer::released);
 }
 
@@ -780,13 +778,6 @@ TEST_CASE("opens of clients that do not wait are bounded while there is no quoru
   cluster.form_all();
   CHECK(cluster.daemon(0).replica().table()->counts().sessions == 0);
   CHECK(cluster.open(0).next<protocol::Welcome>().has_value());
-}
-
-TEST_CASE("a witness refuses with the phrase that an older lockd-restart searches for") {
-  Cluster cluster(3, true);
-  cluster.form_all();
-  const auto refused = cluster.open(2).next<protocol::Refused>().value();
-  CHECK(refused.advice.starts_with("this node is a witness"));
 }
 
 TEST_CASE("a witness refuses programs, and answers queries") {

@@ -16,7 +16,7 @@ class VotingNodes {
   static constexpr base::Duration kTimeout = std::chrono::seconds(2);
 
   VotingNodes(std::uint32_t count, const VoteQuorum::Settings& settings) {
-    members.format = feature::vote_quorum.format;
+    members.format = kNewestFormat;
     for (std::uint32_t id = 1; id <= count; ++id) {
       members.members.emplace_back().id = base::NodeId{id};
       nodes_.emplace_back(base::NodeId{id}, settings, kTimeout);
@@ -173,13 +173,9 @@ TEST_CASE("the quorum of a ring is not reported lost while its votes are being c
   CHECK_FALSE(nodes[1].next_timeout());
 }
 
-TEST_CASE("no vote message is sent to older nodes, and bad ones are dropped") {
+TEST_CASE("bad vote messages are dropped") {
   VotingNodes nodes(2, {true, false, 1});
-  --nodes.members.format;
   CHECK(nodes.is_quorate({1, 2}));
-  CHECK(nodes.expect(2) == VotingNodes::Outcome::too_old);
-  nodes.begin_ring({1, 2});
-  CHECK_FALSE(nodes[1].poll_multicast(1000));
   CHECK_FALSE(nodes[1].on_delivery(base::NodeId{2}, base::bytes_of("nonsense")));
 }
 

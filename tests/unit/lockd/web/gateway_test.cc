@@ -82,7 +82,7 @@ struct GatewayRig {
     }
   }
 
-  Cluster cluster{3, false, kNewestFormat};
+  Cluster cluster{3};
   gateway::Gateway core{{}, 10};
   std::map<gateway::SessionNumber, Client*> links;
   std::uint64_t calls = 0;
@@ -192,7 +192,7 @@ TEST_CASE("beyond the limit, the oldest release is forgotten") {
 }
 
 TEST_CASE("a caller is named once, validly, and before Hello") {
-  Cluster cluster(1, false, kNewestFormat);
+  Cluster cluster(1);
   cluster.form_all();
   Client& twice = cluster.connect(0, 0);
   twice.send(protocol::ActFor{"a"});

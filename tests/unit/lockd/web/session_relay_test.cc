@@ -193,18 +193,6 @@ TEST_CASE("the relay joins the pages of an outcome") {
   CHECK(rig.reply<HttpResult>().state == HttpResult::State::waiting);
 }
 
-TEST_CASE("an older daemon receives no operation or poll that it cannot decode") {
-  RelayRig rig;
-  rig.version = base::feature::http_sessions.version;
-  const auto call = rig.start(Operate{{}, {}, {http_operations::arrive(1, "b", 2), lock(2, "a")}});
-  CHECK(rig.sent<protocol::HttpOperate>().at(0).operations == std::vector{lock(2, "a")});
-  rig.respond(HttpAnswer{.call = call, .results = {{RequestId{2}}}});
-  CHECK(rig.reply<Results>().results.at(0).error == protocol::HttpError::unsupported);
-  rig.start(ReadOutcome{});
-  CHECK(rig.reply<Refusal>().error == Error::unavailable);
-  CHECK(rig.sent<protocol::HttpPoll>().empty());
-}
-
 TEST_CASE("batches wait for room at the daemon, and renewals overtake them") {
   constexpr std::size_t kBatches = protocol::kHttpCommandsMax / protocol::kHttpOperationsMax;
   RelayRig rig;
@@ -249,17 +237,6 @@ TEST_CASE("relayed calls fail with their daemon, and are not repeated") {
   CHECK_NOTHROW(rig.reply<SessionClosed>());
   CHECK(rig.sent<protocol::HttpRenew>().size() == 1);
   CHECK(rig.core.sessions() == 1);
-}
-
-TEST_CASE("an older daemon gets no session calls, and only an open is unsupported") {
-  RelayRig rig;
-  rig.version = base::feature::http_sessions.version - 1;
-  rig.start(OpenSession{});
-  CHECK(rig.reply<Refusal>().error == Error::unsupported);
-  rig.start(RenewSession{});
-  CHECK(rig.reply<Refusal>().error == Error::unavailable);
-  CHECK(rig.sent<protocol::HttpOpen>().empty());
-  CHECK(rig.sent<protocol::HttpRenew>().empty());
 }
 
 }  // namespace
