@@ -1,5 +1,9 @@
-# Debian's packages are built with Debian's own CMake, which is 3.25 in Debian 12.
-cmake_minimum_required(VERSION 3.25...4.4)
+# The command below would refuse an older CMake too, but without a remedy.
+if(CMAKE_VERSION VERSION_LESS 4.4)
+  message(FATAL_ERROR " Ringlock needs CMake 4.4 or later, but ${CMAKE_COMMAND} has version ${CMAKE_VERSION}.\n"
+    " Install a newer one, or let this command provide all tools: PATH=$(${CMAKE_CURRENT_LIST_DIR}/tools/toolchain)")
+endif()
+cmake_minimum_required(VERSION 4.4)
 project(ringlock VERSION 0.12.0 LANGUAGES C CXX)
 
 set(CMAKE_CXX_STANDARD 23)
@@ -21,6 +25,8 @@ include(cmake/install.cmake)
 
 # One target per folder, lowest layer first. Who may include whom is tests/layers_test.py's business.
 add_subdirectory(base)
+add_library(older_runtime OBJECT base/os/older_runtime.cc)  # For the static libraries that are installed.
+target_link_libraries(older_runtime PRIVATE ringlock_warnings)
 if(RINGLOCK_EVS)
   add_subdirectory(evs)
   add_subdirectory(evs/net)

@@ -1,11 +1,12 @@
-# An older compiler would fail later, with pages of errors. A program that fetches Ringlock may still try one.
-set(oldest_GNU 12)  # Debian 12 builds its packages with this one.
+# An older compiler would fail later, with pages of errors.
+set(oldest_GNU 16)
 set(oldest_Clang 22)
-if(PROJECT_IS_TOP_LEVEL AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_CXX_COMPILER_ID}}")
+if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_CXX_COMPILER_ID}}")
   message(FATAL_ERROR " Ringlock needs GCC ${oldest_GNU} or later, or clang ${oldest_Clang} or later,"
     " but ${CMAKE_CXX_COMPILER} has version ${CMAKE_CXX_COMPILER_VERSION}.\n"
-    " Install a newer compiler, and remove the directory ${PROJECT_BINARY_DIR}.\n"
-    " Then select the compiler in the environment, for example: CC=gcc-16 CXX=g++-16 tools/build")
+    " CMake remembers the compiler, so remove the directory ${CMAKE_BINARY_DIR}.\n"
+    " Then name a newer one, as in CC=gcc-16 CXX=g++-16, or unset both variables and let this command provide it:"
+    " PATH=$(${PROJECT_SOURCE_DIR}/tools/toolchain)")
 endif()
 
 # Sanitizers come by preset.
@@ -47,13 +48,10 @@ add_library(ringlock_warnings INTERFACE)
 if(PROJECT_IS_TOP_LEVEL)
   target_compile_options(ringlock_warnings INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-missing-braces)
 endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
-  # These versions do not see that the destructor of dlm::Pages clears the pointer to it. GCC 12 keeps the warning.
-  target_compile_options(ringlock_warnings INTERFACE -Wno-dangling-pointer)
-endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
-  # These versions warn about the unused error in a successful base::Result<void, int>. Older ones keep the warning.
-  target_compile_options(ringlock_warnings INTERFACE -Wno-maybe-uninitialized)
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+  # GCC does not see that the destructor of dlm::Pages clears the pointer to it. It also warns about the unused error in a
+  # successful base::Result<void, int>.
+  target_compile_options(ringlock_warnings INTERFACE -Wno-dangling-pointer -Wno-maybe-uninitialized)
 endif()
 # Each new compiler has new warnings, and they must not stop a user's build. CI and the developers' presets turn this on.
 option(RINGLOCK_STRICT "Treat warnings as errors" OFF)
@@ -68,9 +66,6 @@ if(RINGLOCK_SANITIZE)
   if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND RINGLOCK_SANITIZE MATCHES undefined)
     # These need a part of clang's runtime that C programs do not link.
     add_compile_options(-fno-sanitize=vptr,function)
-  elseif(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
-    # g++ 12 sees uninitialised values in std::optional where its own instrumentation put them.
-    add_compile_options(-Wno-maybe-uninitialized)
   endif()
 endif()
 

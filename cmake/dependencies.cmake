@@ -79,6 +79,11 @@ if(BUILD_TESTING)
 endif()
 find_package(Python3 QUIET COMPONENTS Interpreter)
 ringlock_require(python3 Python3_FOUND)
+if(Python3_FOUND AND Python3_VERSION VERSION_LESS 3.15)
+  message(FATAL_ERROR " Ringlock needs Python 3.15 or later to build, but ${Python3_EXECUTABLE} has version ${Python3_VERSION}.\n"
+    " CMake remembers the interpreter, so remove the directory ${CMAKE_BINARY_DIR}.\n"
+    " Then put a newer one on the PATH, or let this command provide it: PATH=$(${PROJECT_SOURCE_DIR}/tools/toolchain)")
+endif()
 
 ringlock_report_missing()
 

@@ -106,7 +106,8 @@ set_target_properties(liblock PROPERTIES
 
 # The archive holds everything, so that -llock is enough.
 add_library(liblock_static STATIC $<TARGET_OBJECTS:liblock_objects> $<TARGET_OBJECTS:liblock_tickets>
-  $<TARGET_OBJECTS:liblock_core> $<TARGET_OBJECTS:liblock_group> $<TARGET_OBJECTS:liblock_protocol> $<TARGET_OBJECTS:base>)
+  $<TARGET_OBJECTS:liblock_core> $<TARGET_OBJECTS:liblock_group> $<TARGET_OBJECTS:liblock_protocol> $<TARGET_OBJECTS:base>
+  $<TARGET_OBJECTS:older_runtime>)
 
 foreach(library liblock_objects liblock_tickets liblock liblock_static)
   target_include_directories(${library} PUBLIC include)

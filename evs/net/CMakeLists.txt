@@ -24,7 +24,7 @@ ringlock_library(evs_net MUTABLE
 # The package that programs embed a ring member with: one archive with all that it stands on inside,
 # the headers that evs/net/embedded_member.h and evs/node.h are made of, and no others.
 add_library(ringlock_evs STATIC
-  $<TARGET_OBJECTS:base> $<TARGET_OBJECTS:evs> $<TARGET_OBJECTS:evs_net>)
+  $<TARGET_OBJECTS:base> $<TARGET_OBJECTS:evs> $<TARGET_OBJECTS:evs_net> $<TARGET_OBJECTS:older_runtime>)
 set_target_properties(ringlock_evs PROPERTIES LINKER_LANGUAGE CXX)
 target_include_directories(ringlock_evs INTERFACE ${PROJECT_SOURCE_DIR})
 target_compile_features(ringlock_evs INTERFACE cxx_std_20)

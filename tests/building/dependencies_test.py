@@ -22,11 +22,11 @@ def test_one_message_names_every_missing_library(tmp_path):
     ended = configure(tmp_path, f"-DCMAKE_FIND_ROOT_PATH={tmp_path}", "-DCMAKE_FIND_ROOT_PATH_MODE_INCLUDE=ONLY",
                       env={"PATH": os.environ["PATH"], "PKG_CONFIG_LIBDIR": str(tmp_path)})
     assert ended.returncode != 0 and ended.stderr.count("CMake Error") == 1
-    assert ("not found: tl-expected, libuv, mbedTLS, libmicrohttpd, GnuTLS, ncurses, CLI11, toml++, nlohmann-json, doctest."
+    assert ("not found: libuv, mbedTLS, libmicrohttpd, GnuTLS, ncurses, CLI11, toml++, nlohmann-json, doctest."
             in ended.stderr)
     commands = dict(re.findall(r"(Debian|Fedora|Arch): +\S+ \S+ (.*)", ended.stderr))
     for distribution, package in (("Debian", "nlohmann-json3-dev"), ("Fedora", "json-devel"), ("Arch", "nlohmann-json")):
-        assert package in commands[distribution].split() and len(commands[distribution].split()) == 10
+        assert package in commands[distribution].split() and len(commands[distribution].split()) == 9
 
 
 @pytest.mark.parametrize("suffixes, is_static", [([".so"], False), ([".a"], True), ([".so", ".a"], True)],

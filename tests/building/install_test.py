@@ -16,7 +16,7 @@ ROOT, BUILD = Path(h.ROOT), Path(h.BUILD).resolve()
 # Asks for the package as a program does, and prints what it found.
 PACKAGE_USER = """cmake_minimum_required(VERSION 3.25)
 project(user C)
-foreach(version "" 0.1 0.1.0 0.0.9 0.2 0.1.999 0.3 0.4 0.5 0.6 0.7 0.8 0.9 0.10 0.11 0.12 1.0)
+foreach(version "" 0.1 0.1.0 0.0.9 0.2 0.1.999 0.3 0.4 0.5 0.6 0.7 0.8 0.9 0.10 0.11 0.12 0.13 1.0)
   find_package(ringlock ${version} QUIET)
   message(STATUS "version '${version}': ${ringlock_FOUND}")
 endforeach()
@@ -27,7 +27,7 @@ message(STATUS "files: ${archive};${include}")
 """
 FOUND = {"": True, "0.1": True, "0.1.0": True, "0.0.9": True, "0.2": True, "0.1.999": True, "0.3": True, "0.4": True,
          "0.5": True, "0.6": True, "0.7": True, "0.8": True, "0.9": True, "0.10": True, "0.11": True,
-         "0.12": False, "1.0": False}
+         "0.12": True, "0.13": False, "1.0": False}
 
 
 def write(path, text, mode=0o644):
@@ -98,7 +98,7 @@ def test_the_tutorials_can_follow_any_demo(tmp_path, words, program):
 def test_nothing_is_installed_until_everything_is_built(tmp_path):
     source, build, prefix = (tmp_path / name for name in ("source", "build", "prefix"))
     write(source / "one.c", "int one(void); int one(void) { return 1; }\n")
-    write(source / "CMakeLists.txt", f"""cmake_minimum_required(VERSION 3.25)
+    write(source / "CMakeLists.txt", f"""cmake_minimum_required(VERSION 4.4)
 project(one C)
 include(GNUInstallDirs)
 include({ROOT}/cmake/install.cmake)

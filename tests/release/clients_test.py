@@ -79,7 +79,7 @@ class Project:
     def use_maven(self):
         """Maven keeps its downloads between runs, but forgets our artefacts."""
         h.require_programs("mvn")
-        require_version("javac", "--version", (17,))
+        require_version("javac", "--version", (25,))
         repository = Path(h.BUILD, "maven-repository")
         shutil.rmtree(repository / "ringlock", ignore_errors=True)
         self.environment["MAVEN_OPTS"] = f"-Dmaven.repo.local={repository} -XX:TieredStopAtLevel=1"
@@ -131,7 +131,7 @@ def run_first_program(project, page, language, name):
 
 
 def test_npm_installs_the_package(project):
-    require_version("node", "--version", (18,))
+    require_version("node", "--version", (26,))
     project.download(files.NPM_PACKAGE)
     project.do(f"npm init --yes\n{block('docs/start/node.md', 'sh')}")
     run_first_program(project, "docs/start/node.md", "js", "report.mjs")
@@ -170,7 +170,7 @@ def test_go_builds_with_the_module(project):
 
 
 def test_tusd_locks_an_upload(project):
-    require_version("go", "version", (1, 25))
+    require_go()
     project.download(files.GO_ARCHIVE)
     shutil.copy(SOURCES / "adapters/tusd/example/main.go", project.folder)
     project.do(f"go mod init server\n{block('liblock/adapters/tusd/README.md', 'sh')}go build -buildvcs=false")
