@@ -70,15 +70,15 @@ def packages_of(commit):
 
 
 @pytest.fixture
-def released(lab):
-    """Adds /packages/released, with version 0.3.0, to the machines that boot from now on."""
-    lab.packages["released"] = packages_of(debs.RELEASED)
+def previous(lab):
+    """Adds /packages/previous, with the last release, to the machines that boot from now on."""
+    lab.packages["previous"] = packages_of(h.LAST_RELEASE)
 
 
 @pytest.fixture
-def previous(lab):
-    """Adds /packages/previous, with version 0.9.0, to the machines that boot from now on."""
-    lab.packages["previous"] = packages_of(debs.PREVIOUS)
+def outdated(lab):
+    """Adds /packages/outdated, with a release that cannot work beside this one, to the machines that boot from now on."""
+    lab.packages["outdated"] = packages_of(h.OUTDATED_RELEASE)
 
 
 @pytest.fixture

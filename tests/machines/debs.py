@@ -8,8 +8,6 @@ from pathlib import Path
 import harness as h
 from cache import cached, fingerprint
 
-RELEASED = "7cd6cbb"
-PREVIOUS = "c52185b"
 BUILD_SECONDS = 900
 
 

@@ -1,4 +1,4 @@
-"""Goes back to the packages of version 0.9.0. A downgrade either loses no lock, or is refused and changes nothing."""
+"""Goes back to the packages of the last release. A downgrade either loses no lock, or is refused and changes nothing."""
 
 import contextlib
 import json
@@ -8,16 +8,13 @@ from pathlib import Path
 import pytest
 
 import harness as h
-from lab import CONFIG, LONG_LEASE_MS, holding, install, install_command, set_up_agent, while_running
+from lab import CONFIG, HOLD, LONG_LEASE_MS, check_refused, holding, install, install_command, set_up_agent, while_running
 
 pytestmark = [pytest.mark.timed, pytest.mark.usefixtures("previous")]
 
-OLD_VERSION, OLD_FORMAT = "0.9.0", 11
-HOLD = "/var/lib/lockd/format-hold"
+OLD_VERSION, OLD_FORMAT = "0.11.0", 13
 WITH_APT = install_command("previous")
 WITH_DPKG = "dpkg --install /packages/previous/ringlock*.deb"
-STATE = f"""dpkg --list 'ringlock*'; dpkg --audit; lockd --version; lockctl --version; ls {HOLD} || true
-systemctl show --property MainPID lockd ringlock-agent lockd-web"""
 
 
 def status(machine):
@@ -28,11 +25,14 @@ def format_of(machine):
     return json.loads(machine.do("lockctl --json members"))["format"]
 
 
-def check_refused(machine, *reasons, command=WITH_APT):
-    before = machine.do(STATE)
-    output = machine.do(f"! {command}")
-    assert all(reason in output for reason in ("was refused", *reasons)), output
-    assert machine.do(STATE) == before
+def check_stays(machine, *reasons, command=WITH_APT):
+    check_refused(machine, command, "was refused", *reasons)
+
+
+def pretend_to_be_new(machine, *rows):
+    """The last release knows every setting, so the machine's table gets rows which say otherwise."""
+    for program, kind, names in rows:
+        machine.do(f"echo {program} {kind} 0.11.1 {names} >>/usr/share/ringlock-tools/since")
 
 
 def old_cluster(lab, **options):
@@ -45,34 +45,57 @@ def old_cluster(lab, **options):
 
 def test_apt_and_dpkg_refuse_a_version_that_cannot_read_the_format_or_the_settings(node):
     node.do(f"printf '[timing]\\nlease_max_ms = 2000\\n' >>{CONFIG}")
-    node.write("/etc/default/lockd-web", 'MONITORING_OPTIONS="--lock-listen [::1]:7081 --lock-listen=127.0.0.1:7081"\n')
-    reasons = (f"has reached format {format_of(node)}", "does not know timing.lease_max_ms", "ignores MONITORING_OPTIONS",
-               "accepts --lock-listen only once")
-    check_refused(node, *reasons)
+    node.write("/etc/default/lockd-web", 'MONITORING_OPTIONS="--lock-listen [::1]:7081"\n')
+    pretend_to_be_new(node, ("lockd", "key", "timing.lease_max_ms"), ("lockd-web", "option", "--lock-listen"))
+    reasons = (f"has reached format {format_of(node)}", "does not know timing.lease_max_ms", "does not know --lock-listen")
+    check_stays(node, *reasons)
     node.do("systemctl stop lockd")
-    check_refused(node, *reasons, command=WITH_DPKG)
+    check_stays(node, *reasons, command=WITH_DPKG)
     node.do("apt-get check; systemctl start lockd; lockctl ready --wait 1m")
+    node.do("apt install --allow-downgrades /packages/previous/{liblock,python3}*.deb")  # The libraries store nothing.
+
+
+def test_no_package_goes_back_beyond_the_last_release_even_without_a_cluster(outdated, lab):
+    machine, = lab.boot(1)
+    for command in ("apt install --allow-downgrades /packages/outdated/*.deb", "dpkg --install /packages/outdated/*.deb",
+                    "apt install --allow-downgrades /packages/outdated/{liblock,python3}*.deb"):
+        check_stays(machine, "the downgrade to 0.10.0", f"No version before {OLD_VERSION}", command=command)
+    machine.do("apt-get check")
+
+
+def test_a_held_node_goes_forward_and_back_and_keeps_its_lock(lab):
+    machine, = lab.boot(1, installed=False)
+    machine.do("apt install /packages/previous/*.deb")
+    lab.found(1, lease_ms=LONG_LEASE_MS)
+    machine.do("lockctl format hold")
+    with holding(machine):
+        for packages in "current", "previous":
+            output = machine.do(f"apt install --allow-downgrades /packages/{packages}/*.deb")
+            assert "lockd was restarted, and is ready" in output
+            assert (status(machine)["daemon"] == OLD_VERSION, format_of(machine)) == (packages == "previous", OLD_FORMAT)
 
 
 @pytest.mark.long_run
-def test_the_options_and_files_of_all_three_daemons_are_checked(released, lab, node):
+def test_the_options_and_files_of_all_three_daemons_are_checked(lab, node):
     agent = set_up_agent(lab)
+    pretend_to_be_new(agent, ("lockd-agent", "key", "state_dir"), ("lockd-web", "option", "--callers --max-holders"))
     agent.do("sed -i '1i state_dir = \"/var/lib/lockd-agent\"' /etc/lockd/agent.toml")
     agent.write("/etc/default/lockd-web", '# OPTIONS=--callers\nOPTIONS="--name db7\n  --max-holders=5"\n')
-    for command in install_command("released"), "dpkg --install /packages/released/ringlock*.deb":
-        check_refused(agent, "agent.toml:1: lockd-agent 0.3.0 does not know state_dir", "--max-holders", command=command)
+    for command in WITH_APT, WITH_DPKG:
+        check_stays(agent, f"agent.toml:1: lockd-agent {OLD_VERSION} does not know state_dir", "--max-holders", command=command)
     agent.do("sed -i 1d /etc/lockd/agent.toml; sed -i 2,3d /etc/default/lockd-web")
-    install(agent, "released")
+    install(agent, "previous")
     agent.do("lockctl ready --wait 1m")
 
+    pretend_to_be_new(node, ("lockd", "option", "--bind"), ("lockd", "variable", "LOCKD_NODE_ID"),
+                      ("lockd", "value", "agents.listen=auto"), ("lockd", "file", "key.pending"))
     node.do(f"sed '/^node_id/d; s/^listen = .*/listen = \"auto\"/' {CONFIG} >/etc/lockd/other.toml")
     node.do("cp -p /etc/lockd/key /var/lib/lockd/key.pending")
     node.override("lockd", "Environment=LOCKD_NODE_ID=1\nExecStart=\n"
                            "ExecStart=/usr/sbin/lockd --config /etc/lockd/other.toml --bind 0.0.0.0:5500")
-    check_refused(node, "know --bind", "know LOCKD_NODE_ID", "other.toml: lockd 0.3.0 needs node_id", "agents.listen=auto",
-                  "key.pending", command=install_command("released"))
+    check_stays(node, "know --bind", "know LOCKD_NODE_ID", "agents.listen=auto", "key.pending")
     node.do("echo '[' >>/etc/lockd/other.toml")
-    check_refused(node, "cannot be checked", "is not valid TOML")
+    check_stays(node, "cannot be checked", "is not valid TOML")
 
 
 @pytest.mark.long_run
@@ -82,8 +105,8 @@ def test_a_downgrade_holds_the_format_so_that_it_cannot_rise_before_the_restart(
         install(machine, "current")
     with holding(first):
         first.do("chmod 644 /etc/lockd/key")
-        check_refused(first, "could not start again")
-        first.do("chmod 600 /etc/lockd/key; apt remove ringlock-fencer")
+        check_stays(first, "could not start again")
+        first.do("chmod 600 /etc/lockd/key")
         assert "is now held" in first.do("dpkg --unpack /packages/previous/ringlock*.deb")
         install(third, "current")  # All three daemons are now new.
         assert "lockd-restart" in second.do("! lockctl format confirm")
@@ -145,7 +168,7 @@ def test_three_nodes_and_an_agent_go_forward_back_and_forward_under_load(lab, le
         first.do("lockctl format confirm")
         for node in nodes:
             node.wait_until(lambda: format_of(node) > OLD_FORMAT, "the format rises")
-            check_refused(node, "has reached format")
-        check_refused(first, "has reached format", command=WITH_DPKG)
+            check_stays(node, "has reached format")
+        check_stays(first, "has reached format", command=WITH_DPKG)
         assert status(first)["locks"] >= 8 * 101
         assert [status(node)["counters"]["locks_lost"] for node in nodes] == [0] * 3

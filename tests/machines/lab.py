@@ -9,6 +9,11 @@ from machine import Machine
 CONFIG = "/etc/lockd/lockd.toml"
 LONG_LEASE_MS = 10000  # A restart fits into this lease however busy the host is.
 JOURNAL_LINES = 40
+HOLD = "/var/lib/lockd/format-hold"
+# After a refusal, apt leaves the trigger of ldconfig to its next run.
+STATE = f"""dpkg --triggers-only --pending >/dev/null
+dpkg --list '*ringlock*' 'liblock*'; dpkg --audit; lockd --version; lockctl --version; ls {HOLD} || true
+systemctl show --property MainPID lockd ringlock-agent lockd-web"""
 
 
 class Lab:
@@ -104,8 +109,18 @@ def install_command(version):
 
 
 def install(machine, version):
-    """Installs the packages "current", "newer", "previous" or "released" with the pattern that the manual uses."""
+    """Installs the packages "current", "newer", "previous" or "outdated" with the pattern that the manual uses."""
     return machine.do(install_command(version))
+
+
+def check_refused(machine: Machine, command: str, *words: str) -> None:
+    """The command must fail with all of these words, and leave the packages and the daemons as they were."""
+    __tracebackhide__ = True
+    before = machine.do(STATE)
+    output = machine.do(f"! {command}")
+    h.check(all(part in output for part in words), f"the refusal has {words}:\n{output}")
+    after = machine.do(STATE)
+    h.check(after == before, f"nothing has changed. Before:\n{before}\nAfter:\n{after}")
 
 
 def set_up_agent(lab, node=1, number=7):

@@ -18,6 +18,12 @@ def test_all_packages_are_built_with_the_version_of_the_programs(packages):
     assert built == dict.fromkeys(names, version)
 
 
+def test_every_package_checks_upgrades_and_downgrades(packages):
+    for deb in packages.glob("*.deb"):
+        assert "lockd init --migrate" in h.call("dpkg-deb", "--info", deb, "preinst"), deb
+        assert "check-downgrade" in h.call("dpkg-deb", "--info", deb, "prerm"), deb
+
+
 def test_no_package_has_a_file_that_affects_corosync(packages):
     for deb in packages.glob("*.deb"):
         assert not re.findall(r"\S*(?:ld\.so\.conf|corosync\.service)\S*", h.call("dpkg-deb", "--contents", deb)), deb

@@ -101,10 +101,10 @@ def test_the_majority_is_lost(lab, load):
 
 
 @pytest.mark.long_run
-def test_an_old_cluster_with_an_agent_is_updated_and_uses_the_new_commands(lab, released):
+def test_a_cluster_of_the_last_release_with_an_agent_is_updated_and_changed(lab, previous):
     *nodes, agent = machines = lab.boot(1, 2, 3, 7, installed=False)
     for machine in machines:
-        install(machine, "released")
+        install(machine, "previous")
     lab.found(1, 2, 3)
     first = nodes[0]
     first.do("lockctl setup agent db7; cp db7.agent.toml /etc/lockd/agents.pem /share; lockd-restart")
@@ -118,12 +118,9 @@ def test_an_old_cluster_with_an_agent_is_updated_and_uses_the_new_commands(lab, 
     with contextlib.ExitStack() as stack:
         for machine in machines:
             stack.enter_context(holding(machine, machine.name))
-        install(first, "current")
-        for command in ("keys --rotate", "agents ban db7"):
-            assert "lockctl format confirm" in first.do(f"lockctl {command}", code=75)
-        for machine in machines[1:]:
+        for machine in machines:
             install(machine, "current")
-        first.await_output("lockctl members", "format 13")
+        first.await_output("lockctl members", "format 14")
         assert first.do(list_ports) == ports
         nodes[1].do("lockctl keys --rotate")
         new_node.do(nodes[2].do("lockctl invite").splitlines()[-1])

@@ -119,9 +119,8 @@ def test_a_node_stays_if_the_table_is_too_large_or_the_majority_needs_it(lab):
     with holding(first):
         check_refuses(first, "there are 1 locks", "--locks-max 0")
         second.do("lockd-restart --locks-max 0")  # No program there holds a lock.
-        # From format 13 on, the default limit does not apply, however low it is.
         pid = first.main_pid()
-        first.do("sed 's/^locks_max=.*/locks_max=0/' /usr/sbin/lockd-restart >/run/restart && bash /run/restart")
+        first.do("lockd-restart")  # There is no limit by default.
         assert first.main_pid() != pid
     third.do("systemctl stop lockd; rm /var/lib/lockd/record*; lockd init --join; systemctl start lockd")
     third.do("lockctl ready --wait 1m")

@@ -85,17 +85,18 @@ def test_every_key_of_lockd_is_listed_in_its_own_table(configuration):
 
 
 def test_every_format_and_stored_file_has_a_version():
-    newest, = in_source(r"kReleasedFormat = (\d+)", "lockd/members/formats.h")
-    assert list(listed("lockd", "format")) == [str(one + 1) for one in range(int(newest))], ADVICE
+    (oldest,), (newest,) = (in_source(rf"k{which}Format = (\d+)", "base/features.h") for which in ("Oldest", "Newest"))
+    assert list(listed("lockd", "format")) == [str(one) for one in range(int(oldest), int(newest) + 1)], ADVICE
+    assert listed("lockd", "format")[newest] <= version_of(h.LOCKD)
     files = in_source(r'(?:File = |state_dir_? \+ )"/([\w.-]*?\w)(?:\.XXXXXX)?"', "lockd/admin/files.h", "lockd/shell/*/*")
     assert not files - set(listed("lockd", "file", "harmless")), ADVICE
 
 
-@pytest.mark.parametrize("commit, program", [(commit, program) for commit in h.RELEASES[1:] for program in PROGRAMS
-                                             if (commit, program) != ("7cd6cbb", "lockd-web")])  # Only its package has it.
-def test_each_release_accepts_exactly_what_the_table_says(commit, program, configuration):
-    path = h.released_file(commit, program)
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_the_last_release_accepts_exactly_what_the_table_says(program, configuration):
+    path = h.released_file(h.LAST_RELEASE, program)
     version = version_of(path)
+    assert min(listed(program, "option").values()) == min(listed("lockd", "format").values()) == version
     assert options_of(path) == {option for option, since in listed(program, "option").items() if since <= version}
     for name, since in listed(program, "key", "value").items():
         key, _, value = name.partition("=")
