@@ -49,7 +49,6 @@ spec:
   # The updater of updater.yaml replaces the pods instead.
   updateStrategy:
     type: OnDelete
-    rollingUpdate: null  # This removes the default from an existing StatefulSet.
   selector:
     matchLabels:
       app.kubernetes.io/name: ringlock

@@ -8,7 +8,7 @@ resources:
 images:
   - name: ringlock
     newName: localhost/ringlock  # Name the registry to which you have pushed the image.
-    newTag: 0.11.0  # Never reuse a tag, or a restart could change the version of a node.
+    newTag: 0.12.0  # Never reuse a tag, or a restart could change the version of a node.
 # Each change generates a ConfigMap or a Secret with a new name. Pods that have not been replaced yet need the old one to
 # restart, so Argo CD and Flux must not prune it.
 generatorOptions:

@@ -9,9 +9,9 @@ import harness as h
 from kubernetes import DEADLINE, Kubectl, Object, wait_until
 
 PODS = ("ringlock-0", "ringlock-1", "ringlock-2")
-RELEASED_MANIFESTS = ("cluster.yaml", "application.yaml", "kustomization.yaml")
-MANIFESTS = (*RELEASED_MANIFESTS, "updater.yaml")
-RELEASES = {"0.9.0": "c52185b", "0.10.0": "734578d"}
+MANIFESTS = ("cluster.yaml", "application.yaml", "kustomization.yaml", "updater.yaml")
+LAST, OUTDATED = "0.11.0", "0.10.0"
+RELEASES = {LAST: h.LAST_RELEASE, OUTDATED: h.OUTDATED_RELEASE}
 
 # Each tool prunes an object that has left the manifests, unless it has this annotation.
 KEPT_BY = {"Argo CD": ("argocd.argoproj.io/sync-options", "Prune=false"),
@@ -43,11 +43,17 @@ class Installation:
             shutil.copy(Path(h.ROOT, "containers/kubernetes", name), self.folder)
 
     def copy_released(self, version: str) -> None:
-        for name in (*RELEASED_MANIFESTS, "lockd.toml"):
+        for name in (*MANIFESTS, "lockd.toml"):
+            if (version, name) == (OUTDATED, "updater.yaml"):
+                continue
             shown = h.run("git", "show", f"{RELEASES[version]}:containers/kubernetes/{name}", cwd=h.ROOT)
             if shown.returncode != 0:
                 raise h.Unavailable(f"this clone lacks the commit {RELEASES[version]}")
             (self.folder / name).write_text(shown.stdout)
+
+    def add_migration(self) -> None:
+        with open(self.folder / "kustomization.yaml", "a", encoding="utf-8") as file:
+            file.write(documented("initContainers"))
 
     def edit(self, name: str, pattern: str, replacement: str) -> None:
         text, count = re.subn(pattern, replacement, (self.folder / name).read_text())

@@ -14,7 +14,7 @@ from typing import Iterator
 import pytest
 
 import harness as h
-from installation import KEPT_BY, MANIFESTS, PODS, RELEASES, Installation, documented
+from installation import KEPT_BY, LAST, MANIFESTS, OUTDATED, PODS, RELEASES, Installation, documented
 from kubernetes import DEADLINE, Kubectl, Object, control_plane, wait_until
 from podman import IMAGE, Podman, podman_with_image
 from worker import collect_programs, worker
@@ -218,10 +218,10 @@ class TestNewInstallation:
 
 
 def test_applying_the_manifests_updates_the_last_release_and_its_clients_keep_their_locks(control: Kubectl) -> None:
-    h.released(RELEASES["0.10.0"])
+    h.released(RELEASES[LAST])
     site = Site(control, "last")
     try:
-        site.copy_released("0.10.0")
+        site.copy_released(LAST)
         site.fit_into_guest()
         site.apply()
         site.await_ready()
@@ -241,12 +241,11 @@ def test_applying_the_manifests_updates_the_last_release_and_its_clients_keep_th
         site.remove()
 
 
-def test_an_installation_of_version_0_9_is_updated_taken_back_and_confirmed(control: Kubectl) -> None:
-    h.released(RELEASES["0.9.0"])
+def test_a_held_installation_is_updated_taken_back_and_confirmed(control: Kubectl) -> None:
+    h.released(RELEASES[LAST])
     site = Site(control, "old")
     try:
-        site.copy_released("0.9.0")
-        site.edit("kustomization.yaml", r"(    newName: .*\n)", r"\1    newTag: 0.9.0\n")  # There is no registry to pull from.
+        site.copy_released(LAST)
         site.fit_into_guest()
         site.apply()
         site.await_ready()
@@ -254,11 +253,11 @@ def test_an_installation_of_version_0_9_is_updated_taken_back_and_confirmed(cont
         site.kubectl("rollout", "pause", "deployment/example")  # The holder of the lock keeps its pod and its old agent.
         old_format = site.ask("members")["format"]
 
-        site.shell(documented("format-hold"))
+        site.shell(documented("lockctl format hold"))
         site.copy_current(*MANIFESTS)
         site.fit_into_guest()
         current = h.call(h.LOCKD, "--version").split()[1]
-        for version in (current, "0.9.0", current):
+        for version in (current, LAST, current):
             site.edit("kustomization.yaml", r"newTag: \S+", f"newTag: {version}")
             site.replace_all()
             assert version in site.kubectl("exec", "ringlock-0", "--", "lockd", "--version")
@@ -266,5 +265,31 @@ def test_an_installation_of_version_0_9_is_updated_taken_back_and_confirmed(cont
         site.shell(documented("lockctl format confirm"))
         wait_until(lambda: site.ask("members")["format"] > old_format, "the format rises")
         assert site.holders("example") == example
+    finally:
+        site.remove()
+
+
+def test_an_outdated_installation_stops_the_updater_and_is_migrated(control: Kubectl) -> None:
+    h.released(RELEASES[OUTDATED])
+    site = Site(control, "outdated")
+    try:
+        site.copy_released(OUTDATED)
+        site.fit_into_guest()
+        site.apply()
+        site.await_ready()
+        site.ask("rules", "add", "deny", "agent:example", "lock", "billing/*")
+        before = site.uids()
+
+        site.copy_current(*MANIFESTS)
+        site.fit_into_guest()
+        site.apply()
+        wait_until(lambda: "lockd init --migrate" in site.kubectl.run("logs", PODS[-1]).stdout, "the first new pod refuses")
+        assert len(site.uids() & before) == len(PODS) - 1
+
+        site.shell(documented("kubectl delete statefulset"))
+        site.add_migration()
+        site.apply()
+        site.await_ready()
+        assert "billing/*" in json.dumps(site.ask("rules"))
     finally:
         site.remove()

@@ -10,7 +10,7 @@ from typing import Iterator
 import pytest
 
 import harness as h
-from installation import KEPT_BY, MANIFESTS, PODS, Installation, documented
+from installation import KEPT_BY, LAST, MANIFESTS, OUTDATED, PODS, Installation, documented
 from kubernetes import DEADLINE, Kubectl, control_plane, wait_until
 from updater import ADDRESSES, Answers, updater
 
@@ -234,7 +234,7 @@ def test_a_paused_updater_stays_paused_when_a_change_is_applied(site: Site) -> N
 @pytest.mark.parametrize("tool", KEPT_BY)
 def test_pruning_keeps_what_the_old_pods_mount(control: Kubectl, tool: str) -> None:
     site = Site(control)
-    site.copy_released("0.10.0")
+    site.copy_released(LAST)
     site.apply()
     site.await_pods()
     site.copy_current(*MANIFESTS)
@@ -249,15 +249,13 @@ def test_pruning_keeps_what_the_old_pods_mount(control: Kubectl, tool: str) -> N
 
 
 @pytest.mark.parametrize("how", ["--server-side=false", "--server-side=true"])
-def test_the_manifests_apply_over_those_of_version_0_9_and_stop_no_pod(control: Kubectl, how: str) -> None:
+def test_the_manifests_apply_over_those_of_the_last_release_and_stop_no_pod(control: Kubectl, how: str) -> None:
     site = Site(control)
-    site.copy_released("0.9.0")
+    site.copy_released(LAST)
     site.apply(how)
     site.set_ready(but=("ringlock-0",))
     before = site.uids()
     site.copy_current(*MANIFESTS)
-    if how == "--server-side=true":
-        site.shell(documented("kubectl patch"))
     site.apply(how)
     assert site.uids() == before
     site.check_evicts("ringlock-0")
@@ -265,3 +263,24 @@ def test_the_manifests_apply_over_those_of_version_0_9_and_stop_no_pod(control: 
     image = f"localhost/ringlock:{h.call(h.LOCKD, '--version').split()[1]}"
     containers = site.pods()["ringlock-0"]["spec"]["containers"]
     assert [(one["image"], one["imagePullPolicy"]) for one in containers] == [(image, "IfNotPresent")] * 2
+
+
+def test_the_migration_stops_all_pods_keeps_their_volumes_and_runs_before_each_daemon(control: Kubectl) -> None:
+    site = Site(control)
+    site.copy_released(OUTDATED)
+    site.apply()
+    site.await_pods()
+
+    def claims() -> set[str]:
+        return {claim["metadata"]["uid"] for claim in site.kubectl.get("persistentvolumeclaims")["items"]}
+    before = claims()
+    site.shell(documented("kubectl delete statefulset"))
+    assert not site.pods()
+    site.copy_current(*MANIFESTS)
+    site.add_migration()
+    site.apply()
+    site.await_pods()
+    assert claims() == before and len(before) == len(PODS)
+    for pod in site.pods().values():
+        [migration], [daemon, _] = pod["spec"]["initContainers"], pod["spec"]["containers"]
+        assert migration["command"] == ["lockd", "init", "--migrate"] and migration["image"] == daemon["image"]

@@ -24,6 +24,7 @@ class Pods(h.Cluster):
     def __init__(self, size, networks):
         super().__init__(settings={"timing": {"lease_ms": 1000}}, networks=networks)  # A founding waits for a lease.
         self.size = size
+        self.program = h.LOCKD
         self.published = {}
 
     def set_up(self):
@@ -66,7 +67,7 @@ class Pods(h.Cluster):
     def lockd(self, node, *arguments):
         """The command that runs lockd under the pod's host name."""
         return ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', host_name(node),
-                h.LOCKD, *arguments, "--config", self.config(node)]
+                self.program, *arguments, "--config", self.config(node)]
 
     def command(self, node):
         return self.lockd(node, "--auto-init")
