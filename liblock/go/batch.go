@@ -23,7 +23,7 @@ const (
 	opRelease  operation = "release"
 )
 
-// hasValue is true for the operations that start a request and need cluster format 13.
+// hasValue is true for the operations that start a candidacy or an arrival.
 func (op operation) hasValue() bool {
 	return op == opCampaign || op == opArrive
 }
@@ -38,12 +38,6 @@ type result struct {
 	Error   string `json:"error"`
 	Message string `json:"message"`
 	Reason  string `json:"reason"`
-}
-
-// isUnknown reports whether the cluster or the server is too old for the operation. A server of
-// version 0.10.0 calls it invalid, which the client's own checks rule out otherwise.
-func (r result) isUnknown() bool {
-	return r.Error == ErrUnsupported.Code || r.Error == "invalid"
 }
 
 // A batch encodes the operations of one request.
@@ -85,7 +79,7 @@ func (b *batch) add(t *ticket) {
 	case opCampaign, opArrive:
 		b.hasValues = true
 		b.arguments(t.request)
-		b.text(`,"value":`, t.request.Value)
+		b.text(`,"value":`, t.request.value)
 	case opKeep:
 		b.number(`,"at_least_ms":`, uint64(wholeMilliseconds(t.request.atLeast)))
 	case opRelease:
@@ -97,26 +91,26 @@ func (b *batch) add(t *ticket) {
 }
 
 func (b *batch) arguments(r *request) {
-	b.text(`,"name":`, r.Name)
-	if r.Lockspace != defaultLockspace {
-		b.text(`,"lockspace":`, r.Lockspace)
+	b.text(`,"name":`, r.name)
+	if r.lockspace != defaultLockspace {
+		b.text(`,"lockspace":`, r.lockspace)
 	}
-	if r.Mode != "" {
-		b.text(`,"mode":`, r.Mode)
+	if r.shared {
+		b.literal(`,"mode":"shared"`)
 	}
-	if r.Slots != 0 {
-		b.number(`,"slots":`, uint64(r.Slots))
+	if r.slots != 0 {
+		b.number(`,"slots":`, uint64(r.slots))
 	}
-	if r.Parties != 0 {
-		b.number(`,"parties":`, uint64(r.Parties))
+	if r.parties != 0 {
+		b.number(`,"parties":`, uint64(r.parties))
 	}
 	if r.isTry() {
 		b.literal(`,"try":true`)
 	}
-	if r.path == oncePath {
+	if r.kind == kindOnce {
 		b.literal(`,"once":true`)
 	}
-	if r.Notify && r.path != barrierPath {
+	if r.notify && r.kind != kindBarrier {
 		b.literal(`,"notify":true`)
 	}
 }

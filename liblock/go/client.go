@@ -21,9 +21,8 @@ type Client struct {
 	token   atomic.Pointer[string]
 	standIn *StandIn // If this is set, it replaces the servers.
 
-	mu           sync.Mutex
-	session      *session
-	streamsUntil time.Time
+	mu      sync.Mutex
+	session *session
 }
 
 // New returns a client. It does not connect yet.
@@ -57,14 +56,6 @@ func (c *Client) SetToken(token string) error {
 	return nil
 }
 
-// UsesStreams reports whether new locks are tied to connections, either by Config.Streams or
-// because no server has granted a session.
-func (c *Client) UsesStreams() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.config.Streams || time.Now().Before(c.streamsUntil)
-}
-
 // Close closes the idle connections, and the session if it is unused. It does not release locks:
 // they are renewed until they are unlocked. The client remains usable. See also Shutdown.
 func (c *Client) Close() {
@@ -75,14 +66,14 @@ func (c *Client) Close() {
 		s.closeIfUnused()
 	}
 	for _, server := range c.servers.list() {
-		server.pooled.CloseIdleConnections()
+		server.transport.CloseIdleConnections()
 	}
 }
 
 // Lock waits for a lock. The context limits the wait, and has no effect on a granted lock.
 // Locks are not reentrant.
 func (c *Client) Lock(ctx context.Context, name string, options ...Option) (*Lock, error) {
-	return c.acquire(ctx, &request{path: lockPath, Name: name}, options)
+	return c.acquire(ctx, &request{kind: kindLock, name: name}, options)
 }
 
 // TryLock is like Lock, but returns ErrBusy instead of waiting.
@@ -92,7 +83,7 @@ func (c *Client) TryLock(ctx context.Context, name string, options ...Option) (*
 
 // Semaphore waits for one of a semaphore's slots.
 func (c *Client) Semaphore(ctx context.Context, name string, slots int, options ...Option) (*Lock, error) {
-	return c.acquire(ctx, &request{path: semaphorePath, Name: name, Slots: slots}, options)
+	return c.acquire(ctx, &request{kind: kindSemaphore, name: name, slots: slots}, options)
 }
 
 // LockOnce takes the lock of a scheduled job. It returns nil without an error if the job is to be
@@ -108,7 +99,7 @@ func (c *Client) LockOnceAtMost(ctx context.Context, name string, atLeast, atMos
 }
 
 func (c *Client) lockOnce(ctx context.Context, name string, atLeast time.Duration, options ...Option) (*Lock, error) {
-	lock, err := c.acquire(ctx, &request{path: oncePath, Name: name, atLeast: atLeast}, options)
+	lock, err := c.acquire(ctx, &request{kind: kindOnce, name: name, atLeast: atLeast}, options)
 	if errors.Is(err, ErrBusy) {
 		return nil, nil
 	}
@@ -139,10 +130,7 @@ func (c *Client) once(ctx context.Context, name string, atLeast time.Duration, j
 	}()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() {
-		<-lock.ctx.Done()
-		cancel()
-	}()
+	defer context.AfterFunc(lock.ctx, cancel)()
 	return true, job(ctx, lock)
 }
 
@@ -159,21 +147,11 @@ func (c *Client) acquire(ctx context.Context, r *request, options []Option) (*Lo
 
 // take waits for the lock of a complete request, but does not start its maximum hold.
 func (c *Client) take(ctx context.Context, r *request) (lock *Lock, err error) {
-	if !c.config.Streams && c.standIn == nil {
-		if lock, err := c.acquireInSession(ctx, r); err != errUseStreams {
-			return lock, err
-		}
-	}
-	if r.maxHold != nil && (c.config.Streams || c.standIn == nil) {
-		return nil, unsupported("a maximum hold needs a session, but this client uses streams; leave Config.Streams unset, " +
-			"update the servers to version 0.10.0 or later, and set a Config.Lease that the cluster's lease_max_ms allows")
+	if c.standIn == nil {
+		return c.acquireInSession(ctx, r)
 	}
 	err = c.untilShutdown(ctx, func(ctx context.Context) (err error) {
-		if c.standIn != nil {
-			lock, err = c.standIn.take(ctx, c, r)
-		} else {
-			lock, err = c.acquireStream(ctx, r)
-		}
+		lock, err = c.standIn.take(ctx, c, r)
 		return err
 	})
 	return lock, err

@@ -21,25 +21,14 @@ func (i instant) add(duration time.Duration) instant {
 
 // left returns the time until the instant, by the clock that leaves less.
 func (i instant) left() time.Duration {
-	return shorter(time.Until(i.monotonic), i.withSuspend-clockWithSuspend())
+	return min(time.Until(i.monotonic), i.withSuspend-clockWithSuspend())
 }
 
-func shorter(a, b time.Duration) time.Duration {
-	if a < b {
-		return a
-	}
-	return b
-}
-
-func longer(a, b time.Duration) time.Duration {
-	if a > b {
-		return a
-	}
-	return b
-}
-
-// wholeMilliseconds rounds a positive duration up.
+// wholeMilliseconds rounds up a duration that is not negative.
 func wholeMilliseconds(duration time.Duration) int64 {
+	if duration == 0 {
+		return 0
+	}
 	return (duration - 1).Milliseconds() + 1
 }
 
@@ -55,12 +44,10 @@ func sleep(ctx context.Context, duration time.Duration) bool {
 
 // await reports whether the signal came before the time-out.
 func await(signal <-chan struct{}, timeout time.Duration) bool {
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
 	select {
 	case <-signal:
 		return true
-	case <-timer.C:
+	case <-time.After(timeout):
 		return false
 	}
 }

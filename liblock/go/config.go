@@ -11,7 +11,6 @@ import (
 )
 
 const (
-	defaultLease     = 15 * time.Second
 	defaultLockspace = "default"
 	maxLabelBytes    = 64
 )
@@ -31,17 +30,15 @@ type Config struct {
 	Lockspace string
 	// OutageTimeout is how long a call keeps trying while no server works. The default is 10 s.
 	OutageTimeout time.Duration
-	// Lease is how long the cluster keeps the locks of a silent client. By default the client asks
-	// for 15 s, and uses streams if that is refused. If an explicit lease is refused, calls fail
+	// Lease is how long the cluster keeps the locks of a silent client. The default is 15 s, or the
+	// cluster's lease_max_ms if that is lower. If an explicit lease exceeds that limit, calls fail
 	// with ErrUnsupported.
 	Lease time.Duration
 	// Label identifies the program to an administrator, and has up to 64 bytes. The default
 	// consists of the host name, the program's name and the process id.
 	Label string
-	// Streams ties each lock to a connection instead of a session. Lease and Label are then unused.
-	Streams bool
-	// OnEvent reports failed renewals, changes of server and the fallback to streams. It receives
-	// one event at a time, in a goroutine of the client, and cannot delay a renewal.
+	// OnEvent reports failed renewals and changes of server. It receives one event at a time, in a
+	// goroutine of the client, and cannot delay a renewal.
 	OnEvent func(Event)
 }
 
@@ -66,7 +63,7 @@ func (c *Config) complete() error {
 }
 
 func isHeaderWord(text string) bool {
-	return strings.IndexFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) < 0
+	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
 func defaultLabel(host, program string, pid int) string {

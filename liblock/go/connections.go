@@ -22,7 +22,6 @@ type message struct {
 	token        string
 	body         []byte
 	maxBytes     int64 // This limits the response. The default is maxReplyBytes.
-	copies       *int  // If this is set, it counts how often the request may have reached a server.
 }
 
 // A connectionPool sends the requests of one session. Unlike http.Transport, it does all the work in
@@ -56,7 +55,7 @@ func (p *connectionPool) exchange(ctx context.Context, server *server, timeout t
 				return err
 			}
 		}
-		stop := c.closeWith(ctx)
+		stop := context.AfterFunc(ctx, func() { c.socket.Close() })
 		response, err := c.roundTrip(m, deadline)
 		stop()
 		if err == nil {
@@ -79,8 +78,8 @@ func (p *connectionPool) exchange(ctx context.Context, server *server, timeout t
 }
 
 func isTimeout(err error) bool {
-	var failure net.Error
-	return errors.As(err, &failure) && failure.Timeout()
+	failure, ok := errors.AsType[net.Error](err)
+	return ok && failure.Timeout()
 }
 
 // take returns an idle connection to the server if there is one, and closes those to other servers.
@@ -162,23 +161,6 @@ func newConnection(server *server, socket net.Conn, channel io.ReadWriter) *conn
 	return c
 }
 
-// closeWith closes the connection if the context ends before stop has returned.
-func (c *connection) closeWith(ctx context.Context) (stop func()) {
-	if ctx.Done() == nil {
-		return func() {}
-	}
-	stopped := make(chan struct{})
-	go func() {
-		select {
-		case <-ctx.Done():
-			c.socket.Close()
-			<-stopped
-		case <-stopped:
-		}
-	}()
-	return func() { stopped <- struct{}{} }
-}
-
 // roundTrip leaves the body of the response in the buffer.
 func (c *connection) roundTrip(m message, deadline time.Time) (*http.Response, error) {
 	if err := c.socket.SetDeadline(deadline); err != nil {
@@ -190,9 +172,6 @@ func (c *connection) roundTrip(m message, deadline time.Time) (*http.Response, e
 		fmt.Fprintf(&c.buffer, "Authorization: Bearer %s\r\n", m.token)
 	}
 	fmt.Fprintf(&c.buffer, "%sContent-Length: %d\r\n\r\n%s", m.headers, len(m.body), m.body)
-	if m.copies != nil {
-		*m.copies++
-	}
 	if _, err := c.buffer.WriteTo(c.writer); err != nil {
 		return nil, err
 	}

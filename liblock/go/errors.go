@@ -42,8 +42,9 @@ func invalid(format string, values ...any) error {
 	return &Error{"invalid", fmt.Sprintf(format, values...)}
 }
 
-func unsupported(format string, values ...any) error {
-	return &Error{ErrUnsupported.Code, fmt.Sprintf(format, values...)}
+// unknownRequest explains a refusal that a server of version 0.11.0 or later gives only at a wrong URL.
+func unknownRequest(server *server, cause string) *Error {
+	return &Error{ErrUnsupported.Code, fmt.Sprintf("%s does not know the request (%s); check the URL, or update lockd-web if it is older than version 0.11.0", server.url, cause)}
 }
 
 func unavailable(format string, values ...any) error {

@@ -17,14 +17,12 @@ const (
 	RenewalFailed EventKind = "renewal_failed"
 	// ServerChanged means that the client has moved to another server, which has answered.
 	ServerChanged EventKind = "server_changed"
-	// StreamsInUse means that no server grants a session, so new locks use streams for a minute.
-	StreamsInUse EventKind = "streams_in_use"
 )
 
 // An Event is what Config.OnEvent receives.
 type Event struct {
 	Kind EventKind
-	// Server is the URL, followed by the address if the URL has a host name. It may be empty.
+	// Server is the URL, followed by the address if the URL has a host name.
 	Server string
 	// Err is the cause, or nil.
 	Err error

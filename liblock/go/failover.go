@@ -141,13 +141,13 @@ func hedge(ctx context.Context, width int, delay func(n int) time.Duration, atte
 		}
 		own, cancel := context.WithCancel(ctx)
 		done := make(chan struct{})
-		go func(n int) {
+		go func() {
 			defer close(done)
 			defer cancel()
 			if attempt(own, n) {
 				finish()
 			}
-		}(n)
+		}()
 		if await(done, delay(n)) {
 			sleep(ctx, delay(n)/10)
 		} else {

@@ -33,11 +33,9 @@ var errNoTurn = fmt.Errorf("too many clients in this process are connecting: %w"
 
 // enter waits for a turn, and returns the function that ends it.
 func (g handshakeGate) enter(ctx context.Context) (leave func(), err error) {
-	wait := time.NewTimer(maxHandshakeWait)
-	defer wait.Stop()
 	select {
 	case g <- struct{}{}:
-	case <-wait.C:
+	case <-time.After(maxHandshakeWait):
 		return nil, errNoTurn
 	case <-ctx.Done():
 		return nil, ctx.Err()

@@ -3,9 +3,7 @@ package ringlock
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
-	"net/http"
 	"time"
 )
 
@@ -25,7 +23,7 @@ type Holder struct {
 }
 
 // Holders returns up to 256 programs that hold the lock. The result may already be out of date, so
-// use it only for display. If the servers are older than 0.11.0, the error is ErrUnsupported.
+// use it only for display.
 func (c *Client) Holders(ctx context.Context, name string) (holders []Holder, err error) {
 	err = c.untilShutdown(ctx, func(ctx context.Context) (err error) {
 		if c.standIn != nil {
@@ -44,10 +42,8 @@ func (c *Client) Holders(ctx context.Context, name string) (holders []Holder, er
 func (c *Client) askHolders(ctx context.Context, server *server, name string) ([]Holder, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	body, err := c.open(ctx, server.pooled, http.MethodGet, server.url+"/v1/holders"+c.query(name), nil)
-	if errors.Is(err, errNotFound) {
-		return nil, unsupported("%s is too old to list holders; update it to version 0.11.0 or later", server.url)
-	} else if err != nil {
+	body, err := c.get(ctx, server, "/v1/holders", name)
+	if err != nil {
 		return nil, err
 	}
 	defer body.Close()

@@ -5,8 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/http"
-	"net/url"
 	"time"
 )
 
@@ -21,9 +19,9 @@ type Leader struct {
 
 // Campaign waits until this caller leads. Others can read the value, which has up to 64 bytes.
 // Unlock resigns. The candidacy shares the client's session, so revoking the leader ends all its
-// locks. Before cluster format 13, and at servers before version 0.11.0, it has its own session.
+// locks.
 func (c *Client) Campaign(ctx context.Context, name, value string, options ...Option) (*Lock, error) {
-	return c.acquire(ctx, &request{path: campaignPath, Name: name, Value: value}, options)
+	return c.acquire(ctx, &request{kind: kindCampaign, name: name, value: value}, options)
 }
 
 // Leader returns the leader, or nil if there is none.
@@ -36,15 +34,24 @@ func (c *Client) Leader(ctx context.Context, name string) (*Leader, error) {
 		}
 		return c.withFailover(ctx, time.Time{}, func(server *server, _ *outage) (err error) {
 			r, err = c.askLeader(ctx, server, name)
+			c.servers.leaveAfter(server, err)
 			return err
 		})
 	})
 	return r.leader(), err
 }
 
-func (c *Client) askLeader(ctx context.Context, server *server, name string) (reply, error) {
-	r, err := c.call(ctx, server.pooled, requestTimeout, http.MethodGet, server.url+"/v1/leader"+c.query(name), nil)
-	c.servers.leaveAfter(server, err)
+func (c *Client) askLeader(ctx context.Context, server *server, name string) (r reply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	body, err := c.get(ctx, server, "/v1/leader", name)
+	if err != nil {
+		return r, err
+	}
+	text, err := readBody(body)
+	if err == nil && (json.Unmarshal(text, &r) != nil || r.Error != "") {
+		return reply{}, errForeignReply
+	}
 	return r, err
 }
 
@@ -77,7 +84,7 @@ func (c *Client) WatchLeader(ctx context.Context, name string, changed func(*Lea
 func (c *Client) watch(ctx context.Context, server *server, name string, report func(reply)) error {
 	ctx, cancel := context.WithTimeout(ctx, watchPeriod)
 	defer cancel()
-	body, err := c.open(ctx, server.pooled, http.MethodGet, server.url+"/v1/leader/watch"+c.query(name), nil)
+	body, err := c.get(ctx, server, "/v1/leader/watch", name)
 	if err != nil {
 		return err
 	}
@@ -91,10 +98,6 @@ func (c *Client) watch(ctx context.Context, server *server, name string, report 
 		}
 	}
 	return err
-}
-
-func (c *Client) query(name string) string {
-	return "?" + url.Values{"name": {name}, "lockspace": {c.config.Lockspace}}.Encode()
 }
 
 func (r reply) leader() *Leader {

@@ -2,26 +2,22 @@ package ringlock
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 )
 
-// A lease is the deadline of a session or a stream. Once it has ended, nothing extends it.
+// A lease is the deadline of a session or a maximum hold. Once it has ended, nothing extends it.
 type lease struct {
 	ctx    context.Context
-	cancel func(cause error)
+	cancel context.CancelCauseFunc
 	margin time.Duration // A session's locks block others for this long after the deadline.
 
 	mu       sync.Mutex
 	deadline instant
 	timer    *time.Timer
-	first    time.Duration // This is the time that the lease began with.
-	failure  error         // This is nil unless a renewal has failed since the last success.
+	failure  error // This is nil unless a renewal has failed since the last success.
 	loss     *Loss
 }
-
-var errShortRenewal = errors.New("the server has little time left, so its node may have no quorum")
 
 // newLease returns a lease that has no deadline until the first call of extend.
 func newLease() *lease {
@@ -30,7 +26,7 @@ func newLease() *lease {
 
 // newLeaseWithin returns a lease that also ends with the context.
 func newLeaseWithin(parent context.Context) *lease {
-	ctx, cancel := newCancellableContext(parent)
+	ctx, cancel := context.WithCancelCause(parent)
 	return &lease{ctx: ctx, cancel: cancel}
 }
 
@@ -101,7 +97,7 @@ func (l *lease) leftLocked() time.Duration {
 	if left <= 0 {
 		l.loseLocked(l.failure)
 	}
-	return longer(left, 0)
+	return max(left, 0)
 }
 
 // extend applies the time that a response promises, counted from before its request.
@@ -114,9 +110,7 @@ func (l *lease) extend(sent instant, valid time.Duration) {
 	} else if left := l.leftLocked(); left > 0 && deadline.left() > left {
 		l.deadline = deadline
 	}
-	if l.failure = nil; valid < l.first/2 {
-		l.failure = errShortRenewal
-	}
+	l.failure = nil
 }
 
 // start sets the first deadline. Unlike extend, it keeps the recorded failure.
@@ -127,7 +121,7 @@ func (l *lease) start(sent instant, valid time.Duration) {
 }
 
 func (l *lease) startLocked(sent instant, valid time.Duration) {
-	l.deadline, l.first = sent.add(valid), valid
+	l.deadline = sent.add(valid)
 	suspends.watch(l)
 	l.timer = time.AfterFunc(l.leftLocked(), l.check)
 }

@@ -24,7 +24,7 @@ type Lock struct {
 	result         error
 }
 
-// A grant is a stream, a ticket of a session, or an entry of a stand-in.
+// A grant is a ticket of a session, or an entry of a stand-in.
 type grant interface {
 	// unlock reports whether the server confirms that the lock was held until now.
 	unlock(lost bool) bool
@@ -42,8 +42,8 @@ func (l *Lock) Token() uint64 {
 	return l.token
 }
 
-// Context returns a context that is cancelled when the lock may be lost, or is unlocked. From
-// Go 1.20, context.Cause returns the Loss.
+// Context returns a context that is cancelled when the lock may be lost, or is unlocked. After a
+// loss, context.Cause returns the Loss.
 func (l *Lock) Context() context.Context {
 	l.ValidFor()
 	return l.ctx
@@ -56,7 +56,7 @@ func (l *Lock) ValidFor() time.Duration {
 	}
 	left := l.lease.left()
 	if l.limit != nil {
-		return shorter(left, l.limit.lease.left())
+		return min(left, l.limit.lease.left())
 	}
 	return left
 }
@@ -83,8 +83,8 @@ func (l *Lock) Wanted() <-chan struct{} {
 // lock is known to have been held until now, and always after the end of a maximum hold. Further
 // calls return the same result.
 //
-// It waits for at most three seconds. If no server answers, a session repeats the release in the
-// background, and a stream's lock is freed after its deadline.
+// It waits for at most three seconds. If no server answers, the client repeats the release in the
+// background.
 func (l *Lock) Unlock() error {
 	l.unlock.Do(func() {
 		defer l.work.done()

@@ -3,7 +3,7 @@ package ringlock
 import (
 	"context"
 	"errors"
-	"sort"
+	"slices"
 	"sync"
 	"time"
 )
@@ -25,22 +25,22 @@ type LockSet struct {
 	locks []*Lock  // These have the same order.
 
 	ctx    context.Context
-	cancel func(cause error)
+	cancel context.CancelCauseFunc
 }
 
 // LockAll waits for the locks of 1 to 64 names, and returns all of them or none. It cannot cause a
 // deadlock, in whichever order other programs take these names. It accepts the options Shared,
 // MaxHold and Wait, which limits the whole call.
 func (c *Client) LockAll(ctx context.Context, names []string, options ...Option) (*LockSet, error) {
-	names = sortedOnce(names)
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	if len(names) == 0 || len(names) > maxNames {
 		return nil, invalid("LockAll takes 1 to %d names, not %d", maxNames, len(names))
 	}
-	whole := &request{path: lockPath, Name: names[0]}
+	whole := &request{kind: kindLock, name: names[0]}
 	if err := whole.complete(c.config.Lockspace, options); err != nil {
 		return nil, err
 	}
-	if whole.Notify {
+	if whole.notify {
 		return nil, invalid("LockAll does not accept the option Notify")
 	}
 	for _, name := range names {
@@ -48,9 +48,9 @@ func (c *Client) LockAll(ctx context.Context, names []string, options ...Option)
 			return nil, err
 		}
 	}
-	for partialWait := minPartialWait; ; partialWait = shorter(2*partialWait, maxPartialWait) {
+	for partialWait := minPartialWait; ; partialWait = min(2*partialWait, maxPartialWait) {
 		s := &LockSet{names: names}
-		s.ctx, s.cancel = newCancellableContext(context.Background())
+		s.ctx, s.cancel = context.WithCancelCause(context.Background())
 		err := s.take(ctx, c, whole, partialWait)
 		if err == nil {
 			s.watch(whole)
@@ -63,23 +63,12 @@ func (c *Client) LockAll(ctx context.Context, names []string, options ...Option)
 	}
 }
 
-func sortedOnce(names []string) (sorted []string) {
-	seen := map[string]bool{}
-	for _, name := range names {
-		if !seen[name] {
-			seen[name], sorted = true, append(sorted, name)
-		}
-	}
-	sort.Strings(sorted)
-	return sorted
-}
-
 // take makes one attempt. All clients use the same order, so their calls never block each other in
 // a cycle.
 func (s *LockSet) take(ctx context.Context, c *Client, whole *request, partialWait time.Duration) error {
 	for i, name := range s.names {
 		part := *whole
-		part.Name, part.started = name, time.Now()
+		part.name, part.started = name, time.Now()
 		if whole.isLimited() {
 			Wait(time.Until(whole.until()))(&part)
 		}
@@ -114,10 +103,7 @@ func (s *LockSet) watch(whole *request) {
 		lock.limitHold(start, whole)
 	}
 	for _, lock := range s.locks {
-		go func(lock *Lock) {
-			<-lock.ctx.Done()
-			s.end()
-		}(lock)
+		context.AfterFunc(lock.ctx, s.end)
 	}
 }
 
@@ -131,7 +117,7 @@ func (s *LockSet) end() {
 
 // Token returns the fencing token of one name, or zero if the set does not have that name.
 func (s *LockSet) Token(name string) uint64 {
-	if i := sort.SearchStrings(s.names, name); i < len(s.names) && s.names[i] == name {
+	if i, found := slices.BinarySearch(s.names, name); found {
 		return s.locks[i].Token()
 	}
 	return 0
@@ -147,7 +133,7 @@ func (s *LockSet) Context() context.Context {
 func (s *LockSet) ValidFor() time.Duration {
 	left := s.locks[0].ValidFor()
 	for _, lock := range s.locks[1:] {
-		left = shorter(left, lock.ValidFor())
+		left = min(left, lock.ValidFor())
 	}
 	if left == 0 {
 		s.end()
@@ -169,12 +155,8 @@ func (s *LockSet) Loss() *Loss {
 func (s *LockSet) Unlock() (err error) {
 	s.end()
 	var group sync.WaitGroup
-	group.Add(len(s.locks))
 	for _, lock := range s.locks {
-		go func(lock *Lock) {
-			defer group.Done()
-			_ = lock.Unlock()
-		}(lock)
+		group.Go(func() { _ = lock.Unlock() })
 	}
 	group.Wait()
 	for _, lock := range s.locks {

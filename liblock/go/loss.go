@@ -13,7 +13,7 @@ const (
 	Expired LossReason = "expired"
 	// Refused means that the servers did not accept the client's credentials until the deadline.
 	Refused LossReason = "refused"
-	// Unreachable means that no server renewed the lock in time, or that a stream was broken.
+	// Unreachable means that no server renewed the lock in time.
 	Unreachable LossReason = "unreachable"
 	// Paused means that the program did not run, so it could not renew the lock.
 	Paused LossReason = "paused"

@@ -10,8 +10,6 @@ var errMaxHold = errors.New("the maximum hold is over")
 // MaxHold limits how long the program may hold the lock, counted from the return of the call. The
 // lock's deadline never lies beyond that time. The client then signals the loss, and releases the
 // lock as lost after the cluster's safety margin. Its other locks are not affected.
-//
-// Streams have no maximum hold, so a client that uses them fails with ErrUnsupported.
 func MaxHold(limit time.Duration) Option {
 	return func(r *request) { r.maxHold = &limit }
 }
@@ -34,7 +32,7 @@ func (l *Lock) limitHold(start instant, r *request) {
 	l.limit, l.ctx = limit, limit.lease.ctx
 
 	// A time daemon may speed up the timer by a tenth. The sum overflows for the longest durations.
-	wait := longer(*r.maxHold, *r.maxHold+l.lease.margin*10/9)
+	wait := max(*r.maxHold, *r.maxHold+l.lease.margin*10/9)
 	ready := make(chan struct{})
 	defer close(ready)
 	limit.release = time.AfterFunc(wait, func() {

@@ -181,12 +181,8 @@ func eventually(t *testing.T, what string, condition func() bool) {
 
 func concurrently(count int, f func(i int)) {
 	var group sync.WaitGroup
-	group.Add(count)
-	for i := 0; i < count; i++ {
-		go func(i int) {
-			defer group.Done()
-			f(i)
-		}(i)
+	for i := range count {
+		group.Go(func() { f(i) })
 	}
 	group.Wait()
 }

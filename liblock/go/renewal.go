@@ -10,7 +10,7 @@ import (
 
 var errSilent = errors.New("the server does not answer")
 
-// renew makes one attempt to renew a session or a stream. An attempt that takes longer than the
+// renew makes one attempt to renew a session. An attempt that takes longer than the
 // time-out is reported as failed, but its response still counts.
 func (c *Client) renew(ctx context.Context, l *lease, server *server, timeout time.Duration, send func() (reply, error)) error {
 	var report sync.Once

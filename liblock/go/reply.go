@@ -11,13 +11,12 @@ import (
 // A longer response counts as a failure of the server. Only barriers have a higher limit.
 const maxReplyBytes = 256 << 10
 
-// reply has the fields of all responses and events outside sessions.
+// reply has the fields of the responses that all requests share, and those of a leader.
 type reply struct {
 	Event   string `json:"event"`
 	Token   uint64 `json:"token,string"`
 	ValidMS int64  `json:"valid_ms"`
 	Value   string `json:"value"`
-	WasHeld bool   `json:"was_held"`
 	Error   string `json:"error"`
 	Message string `json:"message"`
 	Reason  string `json:"reason"`
@@ -66,17 +65,13 @@ func errorInBody(status int, body []byte) error {
 	return r.failure()
 }
 
-// failure converts a reply that has an error, which may also be a line in a stream.
+// failure converts a reply that has an error.
 func (r reply) failure() error {
-	status, known := statusOfCode[r.Error]
-	if !known {
-		return errForeignReply
-	}
 	if r.Error == errUnauthorized.Code {
 		r.Message = fmt.Sprintf(`the token is wrong, missing or removed; check RINGLOCK_TOKEN or Config.Token. `+
 			`"lockctl callers list" lists the callers, and "lockctl callers add NAME" prints a new token. The server says: %s`, r.Message)
 	}
-	return &statusError{status, &Error{r.Error, r.Message}, r.Reason}
+	return &statusError{statusOfCode[r.Error], &Error{r.Error, r.Message}, r.Reason}
 }
 
 func (e *statusError) Error() string {

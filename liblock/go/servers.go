@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -28,8 +29,7 @@ type server struct {
 	*site
 	ip string // The list's mutex protects this.
 
-	// These carry everything but sessions. The second repeats slow requests on new connections.
-	pooled, fresh *http.Transport
+	transport *http.Transport // This carries the queries, which belong to no session.
 }
 
 // A serverList is a ring of servers. All calls begin at the preferred one.
@@ -66,18 +66,13 @@ func newServerList(config Config, allowHTTP2 bool, events *reporter) (*serverLis
 
 func (l *serverList) newServer(site *site, ip string) *server {
 	s := &server{site: site, ip: ip}
-	dial := func(timeout time.Duration) dialFunc {
-		return func(ctx context.Context, _, _ string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, timeout)
-			defer cancel()
-			address, err := l.addressOf(ctx, s)
-			if err != nil {
-				return nil, err
-			}
-			return new(net.Dialer).DialContext(ctx, "tcp", address)
+	s.transport = newTransport(func(ctx context.Context) (net.Conn, error) {
+		address, err := l.addressOf(ctx, s)
+		if err != nil {
+			return nil, err
 		}
-	}
-	s.pooled, s.fresh = newPooledTransport(dial, l.tls, l.allowHTTP2), newFreshTransport(dial, l.tls)
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}, l.tls, l.allowHTTP2)
 	return s
 }
 
@@ -109,10 +104,8 @@ func (l *serverList) after(s *server) *server {
 }
 
 func (l *serverList) afterLocked(s *server) *server {
-	for i, other := range l.all {
-		if other == s {
-			return l.all[(i+1)%len(l.all)]
-		}
+	if i := slices.Index(l.all, s); i >= 0 {
+		return l.all[(i+1)%len(l.all)]
 	}
 	return l.preferred
 }
@@ -139,10 +132,8 @@ func (l *serverList) leaveAfter(asked *server, err error) {
 func (l *serverList) prefer(s *server) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, other := range s.servers {
-		if other == s {
-			l.preferred = s
-		}
+	if slices.Contains(s.servers, s) {
+		l.preferred = s
 	}
 }
 

@@ -23,14 +23,12 @@ var errSessionEnded = errors.New("the session has ended")
 // three goroutines: the sender (session_sender.go), the renewer (session_renewal.go) and the poller
 // (session_events.go). None of them depends on the context of a call.
 type session struct {
-	client    *Client
-	label     string
-	candidate bool // In an older cluster, each candidate has a session that ends with its only ticket.
-	lease     *lease
-	pool      connectionPool
-	work      chan struct{} // This wakes the sender.
-	reading   chan struct{} // This admits one call at a time to read the outcome of a barrier.
-	finished  chan struct{} // The sender closes this after it has closed the session.
+	client   *Client
+	lease    *lease
+	pool     connectionPool
+	work     chan struct{} // This wakes the sender.
+	reading  chan struct{} // This admits one call at a time to read the outcome of a barrier.
+	finished chan struct{} // The sender closes this after it has closed the session.
 
 	// The sender sets these when the session opens, before it starts the other goroutines.
 	path, headers string
@@ -48,9 +46,9 @@ type session struct {
 	poll                     pollState
 }
 
-func newSession(client *Client, label string, candidate bool) *session {
+func newSession(client *Client) *session {
 	return &session{
-		client: client, label: label, candidate: candidate,
+		client:   client,
 		lease:    newLease(),
 		pool:     connectionPool{servers: client.servers},
 		work:     make(chan struct{}, 1),
@@ -71,11 +69,10 @@ func (s *session) attemptTimeout(failures int) time.Duration {
 
 // open makes one attempt to open the session.
 func (s *session) open(server *server, timeout time.Duration) error {
-	length := s.client.config.Lease
-	if length == 0 {
-		length = defaultLease
-	}
-	body, err := json.Marshal(map[string]any{"lease_ms": wholeMilliseconds(length), "label": s.label})
+	body, err := json.Marshal(struct {
+		Label   string `json:"label"`
+		LeaseMS int64  `json:"lease_ms,omitzero"`
+	}{s.client.config.Label, wholeMilliseconds(s.client.config.Lease)})
 	if err != nil {
 		return err
 	}
@@ -89,7 +86,7 @@ func (s *session) open(server *server, timeout time.Duration) error {
 	m := message{method: http.MethodPost, path: "/v1/sessions", headers: s.headers, token: *s.client.token.Load(), body: body}
 	err = s.pool.exchange(context.Background(), server, timeout, m, &opened)
 	if errors.Is(err, errNotFound) {
-		return unsupported("%s is too old for sessions; update it to version 0.10.0 or later, or leave Config.Lease unset", server.url)
+		return unknownRequest(server, err.Error())
 	} else if err != nil {
 		return err
 	}
@@ -99,7 +96,7 @@ func (s *session) open(server *server, timeout time.Duration) error {
 	s.path = "/v1/sessions/" + url.PathEscape(opened.ID)
 	s.headers += "Ringlock-Secret: " + opened.Secret + "\r\n"
 	s.length = time.Duration(opened.LeaseMS) * time.Millisecond
-	s.lease.margin = longer(s.length-time.Duration(opened.ValidMS)*time.Millisecond, 0)
+	s.lease.margin = max(s.length-time.Duration(opened.ValidMS)*time.Millisecond, 0)
 	s.lease.extend(sent, opened.valid())
 	go s.keepRenewing()
 	return nil
@@ -117,7 +114,7 @@ func (s *session) send(ctx context.Context, server *server, timeout time.Duratio
 	if errors.Is(err, errGone) {
 		s.lease.lose(err)
 	} else if errors.Is(err, errNotFound) {
-		return errors.New("the server is too old for this request (status 404); update it")
+		return errors.New(unknownRequest(server, err.Error()).Message) // Another server may know the session.
 	}
 	return err
 }

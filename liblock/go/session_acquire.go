@@ -2,7 +2,6 @@ package ringlock
 
 import (
 	"context"
-	"errors"
 	"time"
 )
 
@@ -10,11 +9,7 @@ const (
 	unlockTimeout = 3 * time.Second
 	// A call that gives up waits this long to leave the queue, in case the program then exits.
 	withdrawalTimeout = 100 * time.Millisecond
-	// If the default lease is refused, the client uses streams for this long before it asks again.
-	streamsPeriod = time.Minute
 )
-
-var errUseStreams = errors.New("the cluster does not grant sessions")
 
 func (c *Client) acquireInSession(ctx context.Context, r *request) (*Lock, error) {
 	if !c.work.begin() {
@@ -30,32 +25,21 @@ func (c *Client) acquireInSession(ctx context.Context, r *request) (*Lock, error
 
 // awaitTicket returns a granted ticket, which the caller must release.
 func (c *Client) awaitTicket(ctx context.Context, r *request) (*ticket, error) {
-	for since, alone := r.started, false; ctx.Err() == nil; {
-		t := c.newTicket(r, since, alone)
-		if t == nil {
-			return nil, errUseStreams
-		}
+	for since := r.started; ctx.Err() == nil; {
+		t := c.newTicket(r, since)
 		err := t.awaitGrant(ctx)
 		if err == nil {
 			return t, nil
 		}
 		sent, queued := t.withdraw()
 		switch {
-		case errors.Is(err, ErrUnsupported) && c.config.Lease == 0 && !sent:
-			c.fallBack(err)
-			return nil, errUseStreams
-		case r.path == barrierPath && (err == errTooOld || errors.Is(err, ErrUnsupported) && !sent):
-			return nil, errUseStreams
-		case err == errTooOld:
-			alone = true
-			continue
 		case err != errSessionEnded && err != errAskAgain:
 			return nil, err
-		case r.path == barrierPath && sent:
+		case r.kind == kindBarrier && sent:
 			return nil, errArrivalLost
 		case err == errAskAgain || queued:
 			since = time.Now()
-		case r.path == oncePath && sent:
+		case r.kind == kindOnce && sent:
 			// Another attempt could meet the lock of this one, and then nobody would run the job.
 			return nil, unavailable("the job has not run here, because the session ended while it was requesting the lock")
 		case time.Since(since) >= c.config.OutageTimeout:
@@ -66,32 +50,16 @@ func (c *Client) awaitTicket(ctx context.Context, r *request) (*ticket, error) {
 	return nil, ctx.Err()
 }
 
-func (c *Client) fallBack(cause error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !time.Now().Before(c.streamsUntil) {
-		c.streamsUntil = time.Now().Add(streamsPeriod)
-		c.events.report(StreamsInUse, "", cause)
-	}
-}
-
-// newTicket submits the request to a suitable session. It returns nil while the client uses streams.
-// A candidate that is alone gets a session whose label is its value.
-func (c *Client) newTicket(r *request, since time.Time, alone bool) *ticket {
+// newTicket submits the request to the client's session, or to a new one if that has ended.
+func (c *Client) newTicket(r *request, since time.Time) *ticket {
 	t := &ticket{request: r, changed: make(chan struct{}, 1), outage: outage{since: since}}
-	if r.Notify && r.path != barrierPath {
+	if r.notify && r.kind != kindBarrier {
 		t.wanted = make(chan struct{})
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
-	case !alone && c.session != nil && t.join(c.session):
-	case time.Now().Before(c.streamsUntil):
-		return nil
-	case alone:
-		t.join(newSession(c, r.Value, true))
-	default:
-		c.session = newSession(c, c.config.Label, false)
+	if c.session == nil || !t.join(c.session) {
+		c.session = newSession(c)
 		t.join(c.session)
 	}
 	return t
@@ -105,10 +73,10 @@ func (t *ticket) join(s *session) bool {
 		return false
 	}
 	t.session = s
-	switch path := t.request.path; {
-	case path == barrierPath:
+	switch t.request.kind {
+	case kindBarrier:
 		t.submit(opArrive, t.outage)
-	case path == campaignPath && !s.candidate:
+	case kindCampaign:
 		t.submit(opCampaign, t.outage)
 	default:
 		t.submit(opLock, t.outage)

@@ -10,7 +10,6 @@ import (
 
 var errArrivalLost = unavailable("the arrival is not repeated, because it may have been counted before the session was lost")
 
-// arriveInSession returns errUseStreams only if the arrival has certainly not been counted.
 func (c *Client) arriveInSession(ctx context.Context, r *request) (*BarrierResult, error) {
 	t, err := c.awaitTicket(ctx, r)
 	if err != nil {
@@ -33,13 +32,7 @@ func (t *ticket) readOutcome(ctx context.Context) (*BarrierResult, error) {
 	until := time.Now().Add(c.config.OutageTimeout)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() {
-		select {
-		case <-s.lease.ctx.Done():
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
+	defer context.AfterFunc(s.lease.ctx, cancel)()
 	select {
 	case s.reading <- struct{}{}:
 		defer func() { <-s.reading }()

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// A server answers a poll within 10 s, or within 20 s before version 0.11.0.
+	// A server answers a poll within 10 s.
 	pollTimeout = 25 * time.Second
 	// An event that a renewal has announced may take this long to arrive.
 	eventAllowance = 250 * time.Millisecond
@@ -51,9 +51,7 @@ func (s *session) keepPolling() {
 			if t := s.tickets[event.Lock]; t != nil && event.State == "granted" {
 				t.handleGrant(event)
 			}
-			if event.Number > s.poll.after {
-				s.poll.after = event.Number
-			}
+			s.poll.after = max(s.poll.after, event.Number)
 		}
 	}
 	s.poll.running, s.poll.server, s.poll.cancel = false, nil, nil

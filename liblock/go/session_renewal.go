@@ -2,7 +2,7 @@ package ringlock
 
 import (
 	"context"
-	"hash/maphash"
+	"math/rand/v2"
 	"net/http"
 	"sync"
 	"time"
@@ -25,9 +25,7 @@ func (s *session) keepRenewing() {
 
 // untilRenewal aims at a third of the time that is left, less a random part that spreads the clients.
 func (s *session) untilRenewal() time.Duration {
-	// In Go 1.19, math/rand would give every process the same numbers.
-	jitter := time.Duration(new(maphash.Hash).Sum64() % uint64(s.length/20))
-	return longer(s.lease.left()/3-jitter, s.length/10)
+	return max(s.lease.left()/3-rand.N(s.length/20), s.length/10)
 }
 
 func (s *session) renew() {
@@ -70,5 +68,5 @@ func (s *session) renew() {
 
 // renewalDelay shrinks again near the deadline, so that the end of an outage is not missed.
 func (s *session) renewalDelay(attempt int) time.Duration {
-	return longer(shorter(s.attemptTimeout(attempt), s.lease.left()/3), shorter(minAttemptTimeout, s.length/8))
+	return max(min(s.attemptTimeout(attempt), s.lease.left()/3), min(minAttemptTimeout, s.length/8))
 }

@@ -31,7 +31,7 @@ func (s *session) keepSending() {
 		if failures%servers.count() == 0 {
 			server = servers.first()
 		}
-		timeout := longer(s.attemptTimeout(failures), shorter(2*latency, maxAttemptTimeout))
+		timeout := max(s.attemptTimeout(failures), min(2*latency, maxAttemptTimeout))
 		started := time.Now()
 		var err error
 		if s.path == "" {
@@ -62,7 +62,7 @@ func (s *session) keepSending() {
 func (s *session) awaitWork() bool {
 	for closing := s.client.work.closing; ; {
 		s.mu.Lock()
-		if s.isEmpty() && (s.candidate || s.path == "" || s.client.work.isClosing()) {
+		if s.isEmpty() && (s.path == "" || s.client.work.isClosing()) {
 			s.lease.end()
 		}
 		hasWork, ended, empty := s.queue.Len() > 0, s.lease.hasEnded(), s.isEmpty()
@@ -98,13 +98,7 @@ func (s *session) sendBatch(b *batch, server *server, timeout time.Duration) err
 	response := struct {
 		Results []result `json:"results"`
 	}{make([]result, 0, len(b.entries))}
-	var copies int
-	m := message{method: http.MethodPost, path: "/operations", body: b.body, copies: &copies}
-	err := s.send(context.Background(), server, timeout, m, &response)
-	for _, entry := range b.entries {
-		entry.ticket.copies += copies
-	}
-	if err != nil {
+	if err := s.call(context.Background(), server, timeout, http.MethodPost, "/operations", b.body, &response); err != nil {
 		return err
 	}
 	if !b.isAnsweredBy(response.Results) {
@@ -112,18 +106,14 @@ func (s *session) sendBatch(b *batch, server *server, timeout time.Duration) err
 	}
 	s.mu.Lock()
 	s.acknowledged = s.lastNumber
-	repeats, isOld := false, false
+	repeats := false
 	for i, entry := range b.entries {
-		entry.ticket.handleResult(entry.operation, response.Results[i])
+		entry.ticket.handleResult(server, entry.operation, response.Results[i])
 		repeats = repeats || entry.operation == opRelease && !entry.ticket.removed
-		isOld = isOld || entry.operation == opWithdraw && response.Results[i].isUnknown()
 	}
 	s.movePoll()
 	s.mu.Unlock()
-	if isOld {
-		s.client.servers.leave(server)
-	}
-	if repeats || isOld {
+	if repeats {
 		time.Sleep(retryInterval)
 	} else if len(b.entries) > 1 {
 		runtime.Gosched() // The callers that were just woken can then share the next batch.

@@ -41,10 +41,9 @@ func TestLargeArrivalsRespectTheLimitsOfBatches(t *testing.T) {
 func TestUnusedSessionsAreClosed(t *testing.T) {
 	p := startProxy(t)
 	c := p.client(Config{Lease: shortLease})
-	p.next(`"op":"campaign"`, answer(http.StatusOK, `{"results":[{"lock":1,"error":"unsupported","message":"m"}]}`))
 	expect(t, must(c.Campaign(background, "e", "me")).Unlock(), nil)
 	expect(t, must(c.Lock(background, "a")).Unlock(), nil)
-	eventually(t, "both are closed", func() bool { return p.count(closing) == 2 && p.connections.Load() == 0 })
+	eventually(t, "the session is closed", func() bool { return p.count(closing) == 1 && p.connections.Load() == 0 })
 	must(c.TryLock(background, "a"))
 }
 
@@ -139,18 +138,11 @@ func TestARenewalRevealsASilentPoll(t *testing.T) {
 	must(p.client(Config{Lease: shortLease}).Lock(background, "a", Wait(pollTimeout-time.Second)))
 }
 
-func TestOnlyTheDefaultLeaseFallsBackToStreams(t *testing.T) {
+func TestOnlyAnExplicitLeaseIsSent(t *testing.T) {
 	p := startProxy(t)
-	expect(t, errorOf(p.client(Config{Lease: time.Minute}).Lock(background, "a")), ErrUnsupported)
-	c := p.client(Config{})
-	usesStream := func(name string) bool {
-		_, ok := must(c.Lock(background, name)).grant.(*stream)
-		return ok
-	}
-	p.next(opening, answer(http.StatusNotFound, `{"error":"not_found","message":"m"}`))
-	check(t, usesStream("a") && usesStream("b") && c.UsesStreams(), "the client uses streams")
-	c.streamsUntil = c.streamsUntil.Add(-streamsPeriod)
-	check(t, !usesStream("c"), "the client returns to a session")
+	must(p.client(Config{}).Lock(background, "a"))
+	check(t, p.count(opening) > 0 && p.count("lease_ms") == 0, "the cluster chooses the lease")
+	expect(t, errorOf(p.client(Config{Lease: time.Minute}).Lock(background, "b")), ErrUnsupported)
 }
 
 func TestTLSIsVerifiedAndResumed(t *testing.T) {
@@ -163,10 +155,8 @@ func TestTLSIsVerifiedAndResumed(t *testing.T) {
 	p.CloseClientConnections()
 	must(c.TryLock(background, "b"))
 	check(t, p.resumed.Load() > 0, "the second connection resumes the TLS session")
-	for _, streams := range []bool{false, true} {
-		_, err := p.client(Config{Streams: streams}).Lock(background, "c")
-		check(t, strings.Contains(fmt.Sprint(err), "no server has a valid certificate"), "an unknown authority is reported")
-	}
+	_, err := p.client(Config{}).Lock(background, "c")
+	check(t, strings.Contains(fmt.Sprint(err), "no server has a valid certificate"), "an unknown authority is reported")
 }
 
 func TestAHandshakeWaitsForItsTurn(t *testing.T) {
@@ -174,7 +164,7 @@ func TestAHandshakeWaitsForItsTurn(t *testing.T) {
 	p.StartTLS()
 	c := p.client(Config{TLS: p.Client().Transport.(*http.Transport).TLSClientConfig})
 	gate := gateTo(p.Listener.Addr().String())
-	for i := 0; i < maxHandshakes; i++ {
+	for range maxHandshakes {
 		gate <- struct{}{}
 	}
 	expect(t, errorOf(c.TryLock(background, "a")), ErrUnavailable)

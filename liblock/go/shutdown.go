@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// A workload counts what Shutdown waits for: calls, locks, sessions and releases of streams.
+// A workload counts what Shutdown waits for: calls, locks and sessions.
 type workload struct {
 	closing, finished chan struct{}
 

@@ -111,7 +111,7 @@ func (s *StandIn) await(ctx context.Context, r *request, condition func() bool) 
 
 // holders also returns a channel that is closed after the next change.
 func (s *StandIn) holders(ctx context.Context, c *Client, name string) (holders []Holder, changed <-chan struct{}, err error) {
-	if err := (&request{Name: name}).complete(c.config.Lockspace, nil); err != nil {
+	if err := (&request{name: name}).complete(c.config.Lockspace, nil); err != nil {
 		return nil, nil, err
 	}
 	s.mu.Lock()

@@ -1,6 +1,9 @@
 package ringlock
 
-import "context"
+import (
+	"context"
+	"slices"
+)
 
 // A standInRound has the participants that wait at one barrier. The stand-in's mutex protects it.
 type standInRound struct {
@@ -21,23 +24,23 @@ func (s *StandIn) passBarrier(ctx context.Context, c *Client, r *request) (*Barr
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	name := standInName{r.Lockspace, r.Name}
+	name := standInName{r.lockspace, r.name}
 	if s.rounds[name] == nil {
-		s.rounds[name] = &standInRound{parties: r.Parties}
+		s.rounds[name] = &standInRound{parties: r.parties}
 	}
 	round := s.rounds[name]
-	if round.parties != r.Parties {
+	if round.parties != r.parties {
 		return nil, &Error{"conflict", "the barrier has another number of parties; all participants must use the same one"}
 	}
-	own := &standInArrival{client: c, value: r.Value}
+	own := &standInArrival{client: c, value: r.value}
 	if round.arrivals = append(round.arrivals, own); len(round.arrivals) == round.parties {
 		s.endRound(name, false)
 	}
 	err := s.await(ctx, r, func() bool { return round.ended })
-	index := round.indexOf(own)
+	index := slices.Index(round.arrivals, own)
 	switch {
 	case err == ErrTimeout && len(round.arrivals) > 1:
-		round.arrivals = append(round.arrivals[:index], round.arrivals[index+1:]...)
+		round.arrivals = slices.Delete(round.arrivals, index, index+1)
 		return nil, err
 	case err != nil:
 		s.endRound(name, true)
@@ -69,11 +72,4 @@ func (s *StandIn) breakRounds(lost map[*Client]bool) {
 			}
 		}
 	}
-}
-
-func (round *standInRound) indexOf(arrival *standInArrival) (index int) {
-	for round.arrivals[index] != arrival {
-		index++
-	}
-	return index
 }

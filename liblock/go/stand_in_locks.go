@@ -2,6 +2,7 @@ package ringlock
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -31,19 +32,19 @@ func (s *StandIn) take(ctx context.Context, c *Client, r *request) (*Lock, error
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	name := standInName{r.Lockspace, r.Name}
+	name := standInName{r.lockspace, r.name}
 	if s.resources[name] == nil {
 		s.resources[name] = &standInResource{standIn: s, name: name}
 	}
 	e := &standInEntry{resource: s.resources[name], client: c, request: r}
-	e.holder = Holder{Shared: r.Mode != "" || r.Slots > 1, Label: c.config.Label, Caller: "stand-in"}
-	switch r.path {
-	case campaignPath:
-		e.holder.Label = r.Value
-	case oncePath:
+	e.holder = Holder{Shared: r.shared || r.slots > 1, Label: c.config.Label, Caller: "stand-in"}
+	switch r.kind {
+	case kindCampaign:
+		e.holder.Label = r.value
+	case kindOnce:
 		Wait(0)(r)
 	}
-	if r.Notify {
+	if r.notify {
 		e.wanted = make(chan struct{})
 	}
 	e.resource.entries = append(e.resource.entries, e)
@@ -85,8 +86,8 @@ func (r *standInResource) advance() {
 
 func (r *standInResource) admits(next *standInEntry) bool {
 	for _, e := range r.granted() {
-		bothShared := e.request.Mode != "" && next.request.Mode != ""
-		hasFreeSlot := r.holders < e.request.Slots && r.holders < next.request.Slots
+		bothShared := e.request.shared && next.request.shared
+		hasFreeSlot := r.holders < e.request.slots && r.holders < next.request.slots
 		if !bothShared && !hasFreeSlot {
 			return false
 		}
@@ -114,17 +115,16 @@ func (e *standInEntry) grant() {
 // remove reports whether the entry was still there.
 func (e *standInEntry) remove() bool {
 	r := e.resource
-	for i, other := range r.entries {
-		if other == e {
-			r.entries = append(r.entries[:i], r.entries[i+1:]...)
-			if i < r.holders {
-				r.holders--
-			}
-			r.advance()
-			return true
-		}
+	i := slices.Index(r.entries, e)
+	if i < 0 {
+		return false
 	}
-	return false
+	r.entries = slices.Delete(r.entries, i, i+1)
+	if i < r.holders {
+		r.holders--
+	}
+	r.advance()
+	return true
 }
 
 func (e *standInEntry) unlock(bool) bool {

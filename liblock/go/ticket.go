@@ -6,10 +6,7 @@ import (
 	"time"
 )
 
-var (
-	errAskAgain = errors.New("the request has to be repeated with a new number")
-	errTooOld   = errors.New("the cluster or the server has no elections and barriers in sessions")
-)
+var errAskAgain = errors.New("the request has to be repeated with a new number")
 
 // A ticket is the state of one numbered request in a session. The session's mutex protects its
 // fields, and all methods in this file need it.
@@ -23,7 +20,6 @@ type ticket struct {
 	operation operation     // This is the latest operation that the program has asked for.
 	place     *list.Element // This is nil once that operation is answered.
 	outage    outage
-	copies    int // This counts the attempts that may have reached a server. Only the sender uses it.
 
 	// These record what the cluster has reported. None of them is ever reset.
 	queued, granted, kept, notified, released bool
@@ -96,13 +92,12 @@ func (t *ticket) fail(err error) {
 	signal(t.changed)
 }
 
-func (t *ticket) handleResult(sent operation, r result) {
+func (t *ticket) handleResult(server *server, sent operation, r result) {
 	if r.Error == errGone.Code {
 		t.session.lease.lose(reply{Error: r.Error, Message: r.Message, Reason: r.Reason}.failure())
 	}
 	repeatsRelease := sent == opRelease && r.Error != "" && !t.session.lease.hasEnded()
-	repeatsWithdrawal := sent == opWithdraw && r.isUnknown() && !hasPassed(t.until())
-	if sent != t.operation || repeatsRelease || repeatsWithdrawal {
+	if sent != t.operation || repeatsRelease {
 		return
 	}
 	t.dequeue()
@@ -115,11 +110,8 @@ func (t *ticket) handleResult(sent operation, r result) {
 	case t.isHeld():
 	case r.Error == errGone.Code:
 		t.fail(errSessionEnded)
-	case r.isUnknown() && (sent == opWithdraw || sent == opArrive && t.copies > 1 && r.Error != ErrUnsupported.Code):
-		// The cluster may be new enough, so another server may have accepted an earlier attempt.
-		t.fail(unavailable("the arrival may have been counted, but this server is too old to go on with it; update all servers to version 0.11.0 or later"))
-	case r.isUnknown() && sent.hasValue():
-		t.fail(errTooOld)
+	case r.Error == "invalid" && (sent.hasValue() || sent == opWithdraw):
+		t.fail(unknownRequest(server, r.Message)) // The client has checked the arguments.
 	case r.Error != "":
 		t.fail(&Error{r.Error, r.Message})
 	case sent == opWithdraw && r.State == "released":

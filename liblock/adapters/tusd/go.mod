@@ -1,12 +1,12 @@
 module ringlock/tusdlocker
 
-go 1.25
+go 1.27
 
 require (
-	github.com/tus/tusd/v2 v2.9.1
+	github.com/tus/tusd/v2 v2.10.4
 	ringlock v0.0.0
 )
 
-require golang.org/x/exp v0.0.0-20250106191152-7588d65b2ba8 // indirect
+require golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f // indirect
 
 replace ringlock => ../../go

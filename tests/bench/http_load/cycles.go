@@ -6,7 +6,7 @@ package main
 import (
 	"fmt"
 	"os"
-	"sort"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -50,6 +50,6 @@ func main() {
 	start := time.Now()
 	times := measure(cycles, must(time.ParseDuration(os.Args[3]+"s")))
 	rate := float64(len(times)) / time.Since(start).Seconds()
-	sort.Slice(times, func(a, b int) bool { return times[a] < times[b] })
+	slices.Sort(times)
 	fmt.Printf("cycles_per_second=%f cycle_p50_us=%d\n", rate, times[len(times)/2].Microseconds())
 }

@@ -25,7 +25,7 @@ func acquire(count int, urls []string) []*ringlock.Lock {
 	twice := append(append([]string{}, urls...), urls...)
 	config := tlsConfig()
 	var group sync.WaitGroup
-	for first := 0; first < startersAtOnce; first++ {
+	for first := range startersAtOnce {
 		group.Add(1)
 		go func(first int) {
 			defer group.Done()
