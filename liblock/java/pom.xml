@@ -4,7 +4,7 @@
 
   <groupId>ringlock</groupId>
   <artifactId>ringlock</artifactId>
-  <version>0.11.0</version>
+  <version>0.12.0</version>
   <name>Ringlock</name>
   <description>Distributed locks with fencing tokens and notice of a loss</description>
   <licenses>
@@ -14,7 +14,7 @@
   </licenses>
 
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <compiler.plugin.version>3.16.0</compiler.plugin.version>
     <jar.plugin.version>3.5.1</jar.plugin.version>
@@ -31,6 +31,27 @@
       </resource>
     </resources>
     <plugins>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.7.0</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>enforce</goal>
+            </goals>
+            <configuration>
+              <rules>
+                <requireJavaVersion>
+                  <version>25</version>
+                </requireJavaVersion>
+                <requireMavenVersion>
+                  <version>3.10</version>
+                </requireMavenVersion>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
         <version>${compiler.plugin.version}</version>

@@ -4,7 +4,7 @@
 
   <groupId>ringlock</groupId>
   <artifactId>ringlock-shedlock</artifactId>
-  <version>0.11.0</version>
+  <version>0.12.0</version>
   <name>Ringlock for ShedLock</name>
   <description>A ShedLock provider whose locks last as long as their jobs</description>
   <licenses>
@@ -14,9 +14,9 @@
   </licenses>
 
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <shedlock.version>7.12.0</shedlock.version>
+    <shedlock.version>7.13.0</shedlock.version>
   </properties>
 
   <dependencies>
@@ -43,6 +43,27 @@
       </resource>
     </resources>
     <plugins>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.7.0</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>enforce</goal>
+            </goals>
+            <configuration>
+              <rules>
+                <requireJavaVersion>
+                  <version>25</version>
+                </requireJavaVersion>
+                <requireMavenVersion>
+                  <version>3.10</version>
+                </requireMavenVersion>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
         <version>3.16.0</version>

@@ -15,13 +15,11 @@ final class Acquisition extends Call<Lock> {
   private final long waitMillis;
   private final EventLoop.Timer limit;
   private final EventLoop.Timer pause;
-  private Servers.Rotation rotation;
   private Outage outage;
   private Hold hold;
   private Long queuedSince;
   private boolean mayHaveLeftGrant;
   private boolean keeping;
-  private boolean needsOwnSession;
 
   Acquisition(Client client, LockSpec spec, long waitMillis) {
     super(client);
@@ -34,7 +32,7 @@ final class Acquisition extends Call<Lock> {
 
   @Override
   void start() {
-    forgetFailures();
+    outage = client.newOutage();
     if (!isTry()) {
       limit.set(leftMillis(), this::endWait);
     }
@@ -45,7 +43,7 @@ final class Acquisition extends Call<Lock> {
   void abandon() {
     limit.cancel();
     pause.cancel();
-    releaseHold(wasHeld -> {});
+    releaseHold(_ -> {});
   }
 
   // Others may already be skipping a job whose minimum hold is being set, so it has to run here.
@@ -60,11 +58,7 @@ final class Acquisition extends Call<Lock> {
     return waitMillis == 0;
   }
 
-  boolean needsOwnSession() {
-    return needsOwnSession;
-  }
-
-  long leftMillis() {
+  private long leftMillis() {
     return Math.max(0, start + waitMillis - EventLoop.now());
   }
 
@@ -106,26 +100,17 @@ final class Acquisition extends Call<Lock> {
     }
   }
 
-  /** The cluster works, but needs a new request, either at once or after a pause. */
-  void onRetry(boolean atOnce) {
-    releaseHold(wasHeld -> {});
-    forgetFailures();
-    pause.set(atOnce ? 0 : RETRY_MILLIS, this::request);
+  /** The cluster works, but needs a new request. */
+  void onRetry() {
+    releaseHold(_ -> {});
+    outage = client.newOutage();
+    pause.set(RETRY_MILLIS, this::request);
   }
 
-  /** The cluster or the server is too old for candidates in a shared session. */
-  void onCampaignRefused() {
-    needsOwnSession = true;
-    forgetFailures();
-    // An earlier attempt may have been granted at another server, and would be in the way.
-    releaseHold(wasHeld -> pause.set(0, this::request));
-  }
-
-  /** The request has ended with its stream or session. */
+  /** The request has ended with its session. */
   void onBroken(RinglockException error) {
-    long delay = hold instanceof StreamHold ? rotation.advance(error) : RETRY_MILLIS;
     if (queuedSince != null && EventLoop.now() - queuedSince > QUEUED_MILLIS_MIN) {
-      forgetFailures();
+      outage = client.newOutage();
     }
     queuedSince = null;
     onSetback(error);
@@ -134,35 +119,20 @@ final class Acquisition extends Call<Lock> {
     }
     if (hold.mayBeGranted() && (isTry() || spec.isJob())) {
       // A request that does not wait would mistake its own earlier grant for another holder.
-      releaseHold(
-          wasHeld -> {
-            mayHaveLeftGrant |= !wasHeld;
-            pause.set(delay, this::request);
-          });
+      releaseHold(wasHeld -> {
+        mayHaveLeftGrant |= !wasHeld;
+        pause.set(RETRY_MILLIS, this::request);
+      });
     } else {
-      releaseHold(wasHeld -> {});
-      pause.set(delay, this::request);
+      releaseHold(_ -> {});
+      pause.set(RETRY_MILLIS, this::request);
     }
   }
 
   private void request() {
-    if (isDone()) {
-      return;
+    if (!isDone()) {
+      hold = client.cluster.request(this);
     }
-    if (spec.maxHoldMillis() > 0 && !client.sessions.areInUse()) {
-      fail(
-          new RinglockException(
-              "unsupported",
-              "a maximum hold needs a session, but the client uses streams; turn streams off, "
-                  + "or set a lease to find out why no session is available"));
-    } else {
-      hold = client.cluster.request(this, rotation);
-    }
-  }
-
-  private void forgetFailures() {
-    rotation = client.servers.rotation();
-    outage = client.newOutage();
   }
 
   private void releaseHold(Consumer<Boolean> onReleased) {

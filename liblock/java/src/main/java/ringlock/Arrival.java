@@ -4,10 +4,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.Map;
 
-/**
- * One call at a barrier. It arrives in the session, or else with a request of its own, and never
- * repeats an arrival that may have been counted.
- */
+/** One call at a barrier. It never repeats an arrival that may have been counted. */
 final class Arrival extends Call<Barrier.Result> {
   private static final int PARTIES_MAX = 4096;
   private static final int VALUE_BYTES_MAX = 256;
@@ -20,7 +17,6 @@ final class Arrival extends Call<Barrier.Result> {
   private final EventLoop.Timer pause;
   private Outage outage;
   private SessionArrival inSession;
-  private StreamArrival stream;
 
   Arrival(Client client, Name name, int parties, String value, long waitMillis) {
     super(client);
@@ -53,11 +49,6 @@ final class Arrival extends Call<Barrier.Result> {
     return new RinglockException("timeout", "the other participants have not arrived in time");
   }
 
-  static RinglockException serverTooOld() {
-    return RinglockException.unavailable(
-        "a server is too old for barriers in a session; update lockd-web to version 0.11.0");
-  }
-
   static RinglockException inDoubt(RinglockException error) {
     return RinglockException.unavailable(
         "the arrival may have been counted, so it is not repeated; " + error.getMessage());
@@ -75,12 +66,9 @@ final class Arrival extends Call<Barrier.Result> {
     limit.cancel();
     pause.cancel();
     leaveSession();
-    if (stream != null) {
-      stream.abandon();
-    }
   }
 
-  long leftMillis() {
+  private long leftMillis() {
     return Math.max(0, end - EventLoop.now());
   }
 
@@ -121,24 +109,9 @@ final class Arrival extends Call<Barrier.Result> {
     }
   }
 
-  /** The arrival has not been counted, and cannot be made in a session. */
-  void useStream() {
-    leaveSession();
-    // The server ends the wait, because only it can withdraw without breaking the barrier.
-    limit.set(
-        leftMillis() + ANSWER_MILLIS,
-        () -> fail(RinglockException.unavailable("no server has answered within the wait")));
-    stream = new StreamArrival(this);
-    stream.start();
-  }
-
   private void request() {
-    if (client.sessions.areInUse()) {
-      Session session = client.sessions.shared();
-      inSession = session.add(new SessionArrival(session, this));
-    } else {
-      useStream();
-    }
+    Session session = client.session();
+    inSession = session.add(new SessionArrival(session, this));
   }
 
   // Even the shortest wait arrives first, because this participant may be the last.

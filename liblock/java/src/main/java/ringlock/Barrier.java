@@ -8,8 +8,8 @@ import java.util.Objects;
  * A barrier that opens when a fixed number of participants have arrived. It is reusable, and each
  * call is a participant, so several threads can share it.
  *
- * <p>From cluster format 13 on, an arrival belongs to the client's session. It survives the failure
- * of a server, and breaks the barrier if the session is lost.
+ * <p>An arrival belongs to the client's session. It survives the failure of a server, and breaks
+ * the barrier if the session is lost.
  */
 public final class Barrier {
   private final Client client;

@@ -16,16 +16,17 @@ final class Client implements EventLoop.Supervisor {
   /** A caller waits at most this long for a release, and so does a session that has ended. */
   static final long RELEASE_MILLIS = 3000;
 
-  /** The settings of the builder. The context and the listener may be null. */
+  /** The settings of the builder. The context and the listener may be null, and the lease 0. */
   record Options(
       List<String> urls,
       String token,
       SSLContext context,
       long outageMillis,
-      Sessions.Options sessions,
+      long leaseMillis,
+      String label,
       Consumer<Event> listener) {}
 
-  /** A call, a session, a stream or a maximum hold that is not finished. */
+  /** A call, a session or a maximum hold that is not finished. */
   interface Activity {
     void onClientClosed();
 
@@ -42,16 +43,16 @@ final class Client implements EventLoop.Supervisor {
   final Reporter reporter;
   final Transport transport;
   final Servers servers;
-  final Sessions sessions;
   final Cluster cluster;
   final Roster<Lease> leases = new Roster<>();
 
   /** The threads of the application add their calls. */
   final Set<Activity> activities = Collections.synchronizedSet(new LinkedHashSet<>());
 
-  private final long outageMillis;
+  private final Options options;
   private final CountDownLatch quiet = new CountDownLatch(1);
   private final CountDownLatch finished = new CountDownLatch(1);
+  private Session session;
   private volatile boolean shuttingDown;
   private volatile boolean closed;
 
@@ -61,13 +62,12 @@ final class Client implements EventLoop.Supervisor {
     reporter = new Reporter(options.listener());
     transport = new Transport(loop, options.token(), options.context(), usesTls);
     servers = new Servers(sites, reporter);
-    sessions = new Sessions(this, options.sessions());
-    outageMillis = options.outageMillis();
+    this.options = options;
     cluster = connect.apply(this);
   }
 
   Outage newOutage() {
-    return new Outage(servers, outageMillis);
+    return new Outage(servers, options.outageMillis());
   }
 
   /** Returns whether the client accepts no more calls. */
@@ -117,6 +117,14 @@ final class Client implements EventLoop.Supervisor {
   }
 
   // ---- The event loop ----
+
+  /** Returns the session for new requests, and replaces it if it has ended. */
+  Session session() {
+    if (session == null || !session.checkValid()) {
+      session = new Session(this, options.leaseMillis(), options.label());
+    }
+    return session;
+  }
 
   @Override
   public void signalLosses(Throwable failure) {

@@ -9,7 +9,7 @@ import java.util.Optional;
  */
 interface Cluster {
   /** Starts a request for a lock. It reports to the call only after it has returned. */
-  Hold request(Acquisition call, Servers.Rotation rotation);
+  Hold request(Acquisition call);
 
   Call<List<Holder>> holders(Name name);
 

@@ -7,7 +7,7 @@ final class Deadline {
   /** This header tells the server that the client shortens its deadlines itself. */
   static final String CLOCK_HEADER = "Ringlock-Clock: shortened";
 
-  final long validNanos;
+  private final long validNanos;
 
   private final Moment sent;
 

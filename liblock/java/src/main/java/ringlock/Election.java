@@ -17,12 +17,12 @@ public final class Election {
   /**
    * Describes the leadership of a candidate. Its value has up to 64 bytes.
    *
-   * <p>From cluster format 13 on, a candidate shares the client's session. If an administrator
-   * revokes a leader, the client therefore loses all its locks and leaderships.
+   * <p>A candidate shares the client's session. If an administrator revokes a leader, the client
+   * therefore loses all its locks and leaderships.
    */
   public LockRequest candidate(String value) {
     Objects.requireNonNull(value, "value");
-    return new LockRequest(client, new LockSpec("/v1/leader/campaign", name, value, 0));
+    return new LockRequest(client, LockSpec.candidate(name, value));
   }
 
   /** Returns the leader, if there is one. */

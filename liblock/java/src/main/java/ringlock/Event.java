@@ -13,8 +13,6 @@ public record Event(Kind kind, String server, RinglockException error) {
     /** One attempt has failed. The client goes on trying until the deadline. */
     RENEWAL_FAILED,
     /** The client has moved to another server, which has answered. */
-    SERVER_CHANGED,
-    /** No server grants a session, so new locks use streams for a minute. */
-    STREAMS_IN_USE
+    SERVER_CHANGED
   }
 }

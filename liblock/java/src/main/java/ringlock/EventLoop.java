@@ -86,7 +86,7 @@ final class EventLoop {
 
   /** Converts any duration into a delay that is not negative and cannot overflow a timer. */
   static long millis(Duration duration) {
-    return Math.max(0, Math.min(TimeUnit.MILLISECONDS.convert(duration), Exchange.NO_TIMEOUT));
+    return Math.clamp(TimeUnit.MILLISECONDS.convert(duration), 0, Exchange.NO_TIMEOUT);
   }
 
   Timer timer() {

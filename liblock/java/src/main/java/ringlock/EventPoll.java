@@ -5,7 +5,7 @@ import java.util.Map;
 
 /** Polls for the events of a session while a request waits or a holder wants to be notified. */
 final class EventPoll {
-  // A server answers after 10 s at the latest, or after 20 s if it is older.
+  // A server answers after 10 s at the latest.
   private static final long SILENCE_MILLIS = 25_000;
   private static final long OVERDUE_MILLIS = 1000;
 

@@ -22,9 +22,7 @@ final class Exchange {
   private final EventLoop.Timer start;
   private final EventLoop.Timer silence;
   private final long timeoutMillis;
-  private long silenceMillis;
   private boolean streaming;
-  private boolean holdsLock;
   private Consumer<Reply> onReply;
   private Consumer<RinglockException> onFailure;
   private Connection connection;
@@ -40,27 +38,15 @@ final class Exchange {
     this.timeoutMillis = timeoutMillis;
     start = client.loop.timer();
     silence = client.loop.timer();
-    silenceMillis = timeoutMillis;
   }
 
-  /** Sets another time-out for the time after the request was sent or the response has begun. */
-  Exchange allowSilence(long millis) {
-    silenceMillis = millis;
-    if (silence.isSet()) {
-      silence.set(millis, this::timeOut);
-    }
-    return this;
-  }
-
-  /** Delivers each line as it arrives. The end of the response is then reported as a failure. */
+  /**
+   * Delivers each line as it arrives. The time-out applies only to the first, and the end of the
+   * response is reported as a failure.
+   */
   Exchange streaming() {
     streaming = true;
     return this;
-  }
-
-  /** Keeps the connection open while the event loop recovers from a failure. */
-  void markAsHoldingLock() {
-    holdsLock = true;
   }
 
   /** Starts the exchange. It also fails if the receiver of a reply finds it malformed. */
@@ -69,12 +55,12 @@ final class Exchange {
     this.onFailure = onFailure;
     transport.exchanges.add(this);
     start.set(0, this::connect);
-    silence.set(timeoutMillis + transport.warmUpMillis(server), this::checkSent);
+    silence.set(timeoutMillis + transport.warmUpMillis(server), this::prepareTimeOut);
     return this;
   }
 
   /** Returns whether the request may have reached the server. It is final once closed. */
-  boolean wasSent() {
+  private boolean wasSent() {
     return request.position() > 0;
   }
 
@@ -83,7 +69,7 @@ final class Exchange {
     return wasSent() && !error.isRefusal() && !error.is("limit");
   }
 
-  boolean hasResponse() {
+  private boolean hasResponse() {
     return response.status() != 0;
   }
 
@@ -100,15 +86,6 @@ final class Exchange {
       connection = null;
     }
     transport.exchanges.remove(this);
-  }
-
-  /** The event loop has cancelled all timers after a failure. */
-  void reset() {
-    if (holdsLock && !closed && !response.hasEnded()) {
-      silence.set(silenceMillis, this::timeOut);
-    } else {
-      close();
-    }
   }
 
   private void connect() {
@@ -145,11 +122,6 @@ final class Exchange {
       }
     } catch (ProtocolException e) {
       onError(e);
-    } catch (OutOfMemoryError e) {
-      // The remaining bytes are lost. A stream that holds a lock continues, and the renewal that
-      // follows the recovery finds out whether the lock was lost meanwhile.
-      response.skipToNextChunk();
-      throw e;
     }
   }
 
@@ -174,7 +146,7 @@ final class Exchange {
   private void onLine(String line) {
     if (streaming && response.status() == 200) {
       firstLine = Objects.requireNonNullElse(firstLine, line);
-      allowSilence(silenceMillis);
+      silence.cancel();
       deliver(line);
     } else if (firstLine == null) {
       firstLine = line;
@@ -202,8 +174,9 @@ final class Exchange {
     }
   }
 
-  private void checkSent() {
-    silence.set(wasSent() ? silenceMillis - timeoutMillis : 0, this::timeOut);
+  // One more turn of the event loop reads a response that has arrived during a pause.
+  private void prepareTimeOut() {
+    silence.set(0, this::timeOut);
   }
 
   private void timeOut() {

@@ -3,7 +3,7 @@ package ringlock;
 import java.time.Instant;
 import java.util.List;
 
-/** Asks for the holders of a lock. A server that lacks the route counts only if none answers. */
+/** Asks for the holders of a lock. */
 final class HoldersQuery extends Call<List<Holder>> {
   private final Request get;
   private final RepeatedRequest request;
@@ -20,28 +20,12 @@ final class HoldersQuery extends Call<List<Holder>> {
     request.start(
         (server, timeout) -> new Exchange(client, server, get, timeout),
         reply -> succeed(reply.objects("holders").stream().map(HoldersQuery::holderIn).toList()),
-        error -> onFailure(error, outage));
+        error -> failIfFinal(error, outage));
   }
 
   @Override
   void abandon() {
     request.abandon();
-  }
-
-  private void onFailure(RinglockException error, Outage outage) {
-    if (error.isFinal() && !error.is("not_found")) {
-      fail(error);
-      return;
-    }
-    boolean isOver = outage.isFinal(error);
-    if (outage.find("not_found") != null && (isOver || outage.isComplete())) {
-      fail(
-          new RinglockException(
-              "unsupported",
-              "the server is too old to list holders; update lockd-web to version 0.11.0"));
-    } else if (isOver) {
-      fail(outage.error());
-    }
   }
 
   private static Holder holderIn(Reply entry) {

@@ -3,14 +3,11 @@ package ringlock;
 import java.util.List;
 import java.util.Optional;
 
-/** Passes each call to a session, a stream or a single request. */
+/** Passes each call to the session, or sends it as a single request. */
 record HttpCluster(Client client) implements Cluster {
   @Override
-  public Hold request(Acquisition call, Servers.Rotation rotation) {
-    if (!client.sessions.areInUse()) {
-      return new StreamHold(call, rotation);
-    }
-    Session session = client.sessions.sessionFor(call);
+  public Hold request(Acquisition call) {
+    Session session = client.session();
     return session.add(new SessionHold(session, call));
   }
 

@@ -43,7 +43,6 @@ final class LeaderStream extends LeaderWatch {
       add(LeaderQuery.leaderIn(line));
     }
     if (!reopen.isSet()) {
-      request.exchange().allowSilence(Exchange.NO_TIMEOUT);
       reopen.set(PERIOD_MILLIS, this::start);
     }
   }

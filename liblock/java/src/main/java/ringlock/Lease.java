@@ -3,36 +3,22 @@ package ringlock;
 import java.util.LinkedList;
 import java.util.concurrent.ThreadLocalRandom;
 
-/** Renews the deadline of a session or a stream, and reports when it has passed. */
+/** Renews the deadline of a session, and reports when it has passed. */
 final class Lease implements Validity {
   private static final long RENEWAL_MILLIS_MIN = 20;
+
+  // A further attempt replaces the oldest one.
+  private static final int IN_FLIGHT_MAX = 2;
+  private static final long SPACING_MILLIS_MIN = 500;
 
   // Timers stop during suspend, so the deadline is checked at least this often.
   static final long CHECK_MILLIS = 250;
 
-  /** The session or stream that the lease belongs to. */
-  interface Owner {
-    Servers.Rotation rotation();
-
-    /** Prepares a renewal. */
-    Exchange renewal(Server server);
-
-    default void onRenewed(Server server, Reply reply) {}
-
-    /** Cleans up. The locks have been signalled already. */
-    void onLost();
-  }
-
-  /** How many renewals may be in flight before one replaces the oldest, and their least spacing. */
-  record Pace(int inFlightMax, long spacingMillis) {}
-
   /** The locks that are signalled when the lease ends. */
   final Roster<Lock> locks = new Roster<>();
 
-  private final Reporter reporter;
-  private final Owner owner;
-  private final Pace pace;
-  private final long firstNanos;
+  private final Client client;
+  private final Session session;
   private final EventLoop.Timer check;
   private final EventLoop.Timer nextAttempt;
   private final LinkedList<Exchange> inFlight = new LinkedList<>();
@@ -43,12 +29,10 @@ final class Lease implements Validity {
   private Deadline deadline;
   private Throwable failure;
 
-  Lease(Client client, Owner owner, Pace pace, Deadline deadline) {
-    reporter = client.reporter;
-    this.owner = owner;
-    this.pace = pace;
+  Lease(Client client, Session session, Deadline deadline) {
+    this.client = client;
+    this.session = session;
     this.deadline = deadline;
-    firstNanos = deadline.validNanos;
     check = client.loop.timer();
     nextAttempt = client.loop.timer();
     check.set(Math.min(leftMillis(), CHECK_MILLIS), this::checkDeadline);
@@ -108,7 +92,7 @@ final class Lease implements Validity {
   void restart() {
     closeAttempts();
     check.set(0, this::checkDeadline);
-    nextAttempt.set(0, () -> renew(owner.rotation()));
+    nextAttempt.set(0, () -> renew(client.servers.rotation()));
   }
 
   private static boolean refusesCaller(Throwable error) {
@@ -125,8 +109,7 @@ final class Lease implements Validity {
       deadline = next;
     }
     if (left > 0) {
-      String advice = "the server has little time left, so its node may have no quorum";
-      failure = next.validNanos < firstNanos / 2 ? RinglockException.unavailable(advice) : null;
+      failure = null;
     }
   }
 
@@ -140,13 +123,13 @@ final class Lease implements Validity {
 
   private void lose(Throwable cause) {
     end(cause);
-    owner.onLost();
+    session.onLost();
   }
 
   // The jitter spreads the renewals of clients that started together.
   private void scheduleRenewal() {
     long delay = (long) (leftMillis() / 3.0 * ThreadLocalRandom.current().nextDouble(0.85, 1));
-    nextAttempt.set(Math.max(delay, RENEWAL_MILLIS_MIN), () -> renew(owner.rotation()));
+    nextAttempt.set(Math.max(delay, RENEWAL_MILLIS_MIN), () -> renew(client.servers.rotation()));
   }
 
   private void renew(Servers.Rotation rotation) {
@@ -154,18 +137,20 @@ final class Lease implements Validity {
     if (left == 0) {
       return; // The other timer ends the lease.
     }
-    if (inFlight.size() == pace.inFlightMax()) {
+    if (inFlight.size() == IN_FLIGHT_MAX) {
       inFlight.remove().close();
     }
     // Attempts become more frequent near the deadline, so that the end of an outage is not missed.
-    long patience = Math.max(pace.spacingMillis(), Math.min(left / 4, rotation.timeoutMillis()));
+    long patience = Math.max(SPACING_MILLIS_MIN, Math.min(left / 4, rotation.timeoutMillis()));
     Moment sent = new Moment();
-    Exchange attempt = owner.renewal(rotation.server());
+    Exchange attempt =
+        new Exchange(
+            client, rotation.server(), session.request("PUT", "", ""), Exchange.NO_TIMEOUT);
     inFlight.add(attempt);
     attempt.send(
         reply -> {
           extend(new Deadline(sent, reply));
-          owner.onRenewed(attempt.server, reply);
+          session.events.onRenewed(attempt.server, reply.number("last_event"));
           rotation.onAnswer(attempt.server);
           closeAttempts();
           scheduleRenewal();
@@ -194,7 +179,7 @@ final class Lease implements Validity {
   private void onFailure(RinglockException error) {
     noteFailure(error);
     if (leftNanos() > 0) {
-      reporter.report(Event.Kind.RENEWAL_FAILED, error.server(), error);
+      client.reporter.report(Event.Kind.RENEWAL_FAILED, error.server(), error);
     }
   }
 

@@ -169,7 +169,7 @@ public final class Lock implements AutoCloseable {
   /** Releases a lock that the application has not closed, in the event loop. */
   void releaseAsLost() {
     entry.remove();
-    hold.release(true, wasHeld -> {});
+    hold.release(true, _ -> {});
   }
 
   boolean isClosed() {

@@ -20,7 +20,7 @@ public final class LockRequest {
 
   /**
    * Returns a request whose lock is lost this long after the program has received it. The client
-   * releases the lock a margin later, even if the program never closes it. This needs a session.
+   * releases the lock a margin later, even if the program never closes it.
    */
   public LockRequest maxHold(Duration maximum) {
     return new LockRequest(client, spec.limited(maximum));

@@ -97,7 +97,7 @@ public final class LockSetRequest {
   }
 
   private LockSet handOver(Lock[] parts) {
-    long maxHoldMillis = specs.get(0).maxHoldMillis();
+    long maxHoldMillis = specs.getFirst().maxHoldMillis();
     if (maxHoldMillis > 0) {
       Moment start = Moment.roundingDown();
       for (Lock part : parts) {

@@ -15,7 +15,7 @@ public record Loss(Reason reason, Throwable lastError) {
     EXPIRED,
     /** The servers did not accept the client's credentials until the deadline. */
     REFUSED,
-    /** No server renewed the lock in time, or its stream was broken. */
+    /** No server renewed the lock in time. */
     UNREACHABLE,
     /** The program did not run, so it could not renew the lock. */
     PAUSED,

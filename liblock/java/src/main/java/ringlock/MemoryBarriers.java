@@ -72,7 +72,7 @@ final class MemoryBarriers {
   /** Returns false if the others have named another number of parties. */
   private synchronized boolean arrive(Participant participant) {
     List<Participant> all = waiting.computeIfAbsent(participant.name, name -> new ArrayList<>());
-    if (!all.isEmpty() && all.get(0).parties != participant.parties) {
+    if (!all.isEmpty() && all.getFirst().parties != participant.parties) {
       return false;
     }
     all.add(participant);

@@ -19,7 +19,7 @@ final class MemoryCluster implements Cluster {
   }
 
   @Override
-  public Hold request(Acquisition call, Servers.Rotation rotation) {
+  public Hold request(Acquisition call) {
     return new MemoryHold(call, locks, call.spec.value() == null ? label : call.spec.value());
   }
 

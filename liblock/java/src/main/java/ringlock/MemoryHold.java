@@ -53,20 +53,18 @@ final class MemoryHold implements Hold, Validity, Client.Activity {
 
   /** The argument is the end of the minimum hold, at which nothing else would grant the lock. */
   void onQueued(long keptUntil) {
-    inLoop(
-        () -> {
-          timer.set(keptUntil - EventLoop.now(), () -> table.settle(spec.name()));
-          call.onQueued();
-        });
+    inLoop(() -> {
+      timer.set(keptUntil - EventLoop.now(), () -> table.settle(spec.name()));
+      call.onQueued();
+    });
   }
 
   void onGranted(long token) {
-    inLoop(
-        () -> {
-          timer.cancel();
-          lock = new Lock(client.loop, this, token, this, new Roster<>());
-          call.onGranted(lock);
-        });
+    inLoop(() -> {
+      timer.cancel();
+      lock = new Lock(client.loop, this, token, this, new Roster<>());
+      call.onGranted(lock);
+    });
   }
 
   void onWanted() {
@@ -91,12 +89,11 @@ final class MemoryHold implements Hold, Validity, Client.Activity {
   }
 
   private void inLoop(Runnable step) {
-    client.loop.execute(
-        () -> {
-          if (!released) {
-            step.run();
-          }
-        });
+    client.loop.execute(() -> {
+      if (!released) {
+        step.run();
+      }
+    });
   }
 
   // ---- The event loop ----
@@ -133,7 +130,7 @@ final class MemoryHold implements Hold, Validity, Client.Activity {
   @Override
   public void recover(RinglockException error) {
     if (lock == null || !call.hasSucceeded() || lock.isClosed()) {
-      release(false, wasHeld -> {});
+      release(false, _ -> {});
     }
   }
 }

@@ -5,6 +5,7 @@ import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.SequencedSet;
 import java.util.Set;
 import java.util.StringJoiner;
 import java.util.TreeSet;
@@ -32,7 +33,7 @@ final class Operations {
   private final EventLoop.Timer lastChance;
 
   // Each request of the session is in the queue at most once.
-  private final Set<SessionRequest> queue = new LinkedHashSet<>();
+  private final SequencedSet<SessionRequest> queue = new LinkedHashSet<>();
   private final TreeSet<Long> unanswered = new TreeSet<>();
   private List<Sent> batch = new ArrayList<>();
   private long lastNumber;
@@ -49,12 +50,6 @@ final class Operations {
     queue.add(request);
     limitAttempts();
     flush();
-  }
-
-  /** Repeats an operation that the last server has refused because it is too old. */
-  void repeatElsewhere(SessionRequest request) {
-    client.servers.leave(post.exchange().server);
-    add(request);
   }
 
   void withdraw(SessionRequest request) {
@@ -98,7 +93,7 @@ final class Operations {
         new StringJoiner(",", "{\"acknowledged\":" + acknowledged + ",\"operations\":[", "]}");
     int sizeMax = BATCH_MAX;
     for (int bytes = 0; !queue.isEmpty() && bytes < BATCH_BYTES; ) {
-      SessionRequest request = queue.iterator().next();
+      SessionRequest request = queue.getFirst();
       Map<String, Object> fields = new LinkedHashMap<>(request.nextOperation());
       sizeMax = fields.containsKey("value") ? BATCH_WITH_VALUES_MAX : sizeMax;
       if (batch.size() >= sizeMax) {
@@ -157,7 +152,7 @@ final class Operations {
     if (error.is("gone")) {
       session.lose(error);
       giveUp();
-    } else if (error.isFinal() && !error.is("not_found")) {
+    } else if (error.isFinal()) {
       for (SessionRequest request : cancelBatch()) {
         request.onRefused(error);
         if (request.isReleasing()) {

@@ -19,7 +19,7 @@ final class Outage {
     this.timeoutMillis = timeoutMillis;
   }
 
-  void add(RinglockException failure) {
+  private void add(RinglockException failure) {
     failures++;
     limits = failure.is("limit") ? limits + 1 : 0;
     if (failure.server() != null) {
@@ -35,7 +35,7 @@ final class Outage {
   /** Counts a failure, and returns whether to give up. Every server is tried at least once. */
   boolean isFinal(RinglockException failure) {
     add(failure);
-    boolean hopeless = isAtLimit() || isBadCertificate(reason) || find("unauthorized") != null;
+    boolean hopeless = isAtLimit() || isBadCertificate(reason) || refusal() != null;
     return hopeless && isComplete() || hasTimedOut();
   }
 
@@ -45,13 +45,8 @@ final class Outage {
   }
 
   /** Returns whether every server has been tried. */
-  boolean isComplete() {
+  private boolean isComplete() {
     return !servers.mayGrow() && latest.keySet().containsAll(servers.all());
-  }
-
-  /** Returns a server's latest error if it has this code, or null. */
-  RinglockException find(String code) {
-    return latest.values().stream().filter(error -> error.is(code)).findAny().orElse(null);
   }
 
   int rounds() {
@@ -60,7 +55,7 @@ final class Outage {
 
   /** Returns the error with which the call ends, or null if nothing has failed. */
   RinglockException error() {
-    RinglockException refusal = find("unauthorized");
+    RinglockException refusal = refusal();
     if (refusal != null) {
       return refusal;
     }
@@ -73,6 +68,16 @@ final class Outage {
             ? "a server's certificate failed verification; " + Authorities.adviceFor(reason) + "; "
             : "no server works; ";
     return RinglockException.unavailable(summary + reason.getMessage()).causedBy(reason.getCause());
+  }
+
+  /** Returns a refusal that counts only after all servers have been asked, or null. */
+  private RinglockException refusal() {
+    RinglockException unauthorized = find("unauthorized");
+    return unauthorized != null ? unauthorized : find("unsupported");
+  }
+
+  private RinglockException find(String code) {
+    return latest.values().stream().filter(error -> error.is(code)).findAny().orElse(null);
   }
 
   private boolean isAtLimit() {

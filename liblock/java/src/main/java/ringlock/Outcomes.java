@@ -2,7 +2,7 @@ package ringlock;
 
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Set;
+import java.util.SequencedSet;
 
 /** Reads the outcomes of a session's arrivals one after another, so it needs one connection. */
 final class Outcomes {
@@ -11,7 +11,7 @@ final class Outcomes {
   private final RepeatedRequest request;
 
   // Each arrival of the session is in the queue at most once. The first one is being read.
-  private final Set<SessionArrival> queue = new LinkedHashSet<>();
+  private final SequencedSet<SessionArrival> queue = new LinkedHashSet<>();
 
   Outcomes(Client client, Session session) {
     this.session = session;
@@ -26,7 +26,7 @@ final class Outcomes {
   }
 
   void remove(SessionArrival arrival) {
-    boolean wasFirst = !queue.isEmpty() && queue.iterator().next() == arrival;
+    boolean wasFirst = !queue.isEmpty() && queue.getFirst() == arrival;
     queue.remove(arrival);
     if (wasFirst) {
       readFirst();
@@ -44,7 +44,7 @@ final class Outcomes {
     if (queue.isEmpty()) {
       return;
     }
-    SessionArrival arrival = queue.iterator().next();
+    SessionArrival arrival = queue.getFirst();
     Request get = session.request("GET", "/barriers/" + arrival.number(), "");
     request.start(
         (server, timeout) -> new Exchange(client, server, get, timeout),
@@ -57,11 +57,10 @@ final class Outcomes {
       session.lose(error);
     } else if (error.is("broken")) {
       arrival.fail(error);
-    } else if (error.isFinal() && !error.is("not_found")) {
+    } else if (error.isFinal()) {
       arrival.onRefused(error);
     } else {
-      var failure = error.is("not_found") ? Arrival.serverTooOld().from(error.server()) : error;
-      List.copyOf(queue).forEach(each -> each.onSetback(failure));
+      List.copyOf(queue).forEach(each -> each.onSetback(error));
     }
   }
 }

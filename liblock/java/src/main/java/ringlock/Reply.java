@@ -45,11 +45,14 @@ final class Reply {
           && ERRORS.contains(code)
           && fields.get("message") instanceof String message) {
         if (status >= 500 || status == 429) {
-          throw failure(server, status, ": " + message).fromLockApi();
+          throw failure(server, status, ": " + message);
+        }
+        if (code.equals("not_found")) {
+          throw RinglockException.unknownRequest(server + ": " + message);
         }
         String advice = code.equals("unauthorized") ? TOKEN_ADVICE : "";
         boolean revoked = "revoked".equals(fields.get("reason"));
-        throw new RinglockException(code, message + advice).revoked(revoked).fromLockApi();
+        throw new RinglockException(code, message + advice).revoked(revoked);
       }
     }
     throw foreign(server, status);

@@ -63,16 +63,6 @@ final class ResponseReader {
     return hasEnded() && line.size() > 0 ? takeLine() : null;
   }
 
-  /** Drops the line and the chunk that are being read. It allocates no memory. */
-  void skipToNextChunk() {
-    line.reset();
-    framing.setLength(0);
-    framingBytes = 0;
-    if (chunked && part == Part.CONTENT) {
-      part = Part.CHUNK_SIZE;
-    }
-  }
-
   /** The server has closed the connection, which ends only a body without a length. */
   void onDisconnected() throws ProtocolException {
     if (part != Part.CONTENT || contentLeft != UNTIL_CLOSED) {

@@ -39,7 +39,7 @@ public final class Ringlock implements AutoCloseable {
 
   /** Describes a lock that has one holder at a time. */
   public LockRequest exclusive(String name) {
-    return request(spec("/v1/locks", name));
+    return request(spec(name));
   }
 
   /** Describes a lock that other shared holders may have at the same time. */
@@ -49,7 +49,7 @@ public final class Ringlock implements AutoCloseable {
 
   /** Describes one slot of a semaphore. */
   public LockRequest semaphore(String name, int slots) {
-    return request(spec("/v1/semaphores", name)).with("slots", slots);
+    return request(spec(name)).with("slots", slots);
   }
 
   /** Waits for 1 to 64 exclusive locks, whose order cannot cause a deadlock. */
@@ -59,12 +59,12 @@ public final class Ringlock implements AutoCloseable {
 
   /** Describes 1 to 64 exclusive locks that are taken together. */
   public LockSetRequest exclusiveAll(Collection<String> names) {
-    return LockSetRequest.of(client, names, name -> spec("/v1/locks", name));
+    return LockSetRequest.of(client, names, this::spec);
   }
 
   /** Describes 1 to 64 shared locks that are taken together. */
   public LockSetRequest sharedAll(Collection<String> names) {
-    return LockSetRequest.of(client, names, name -> spec("/v1/locks", name).with("mode", "shared"));
+    return LockSetRequest.of(client, names, name -> spec(name).with("mode", "shared"));
   }
 
   /** Returns the election with this name. */
@@ -124,11 +124,6 @@ public final class Ringlock implements AutoCloseable {
     client.transport.setToken(token);
   }
 
-  /** Returns whether new locks use streams, by choice or because no server grants a session. */
-  public boolean usesStreams() {
-    return !client.sessions.areInUse();
-  }
-
   /**
    * Ends the client in good order. Calls that wait, and all later ones, fail with the code
    * "closed". Open locks are renewed until they are closed. The method returns once the application
@@ -164,16 +159,15 @@ public final class Ringlock implements AutoCloseable {
     return new LockRequest(client, spec);
   }
 
-  private LockSpec spec(String path, String name) {
-    return new LockSpec(path, new Name(lockspace, name), null, 0);
+  private LockSpec spec(String name) {
+    return LockSpec.lock(new Name(lockspace, name));
   }
 
   private LockRequest job(String name, Duration atLeast) {
     if (atLeast.isNegative() || atLeast.compareTo(MINIMUM_HOLD_MAX) > 0) {
       throw new RinglockException("invalid", "a minimum hold must be between zero and 24 hours");
     }
-    return request(
-        new LockSpec(LockSpec.JOB_PATH, new Name(lockspace, name), null, atLeast.toMillis()));
+    return request(LockSpec.job(new Name(lockspace, name), atLeast.toMillis()));
   }
 
   private static <E extends Exception> boolean run(Optional<Lock> granted, Job<E> job)
@@ -204,7 +198,6 @@ public final class Ringlock implements AutoCloseable {
     private SSLContext sslContext;
     private long leaseMillis;
     private String label = "";
-    private boolean streams;
     private Consumer<Event> listener;
 
     private Builder() {}
@@ -241,8 +234,8 @@ public final class Ringlock implements AutoCloseable {
 
     /**
      * Sets how long the cluster keeps the locks of this client while it is silent. If the cluster
-     * cannot grant this lease, calls fail with the code "unsupported". By default the client asks
-     * for 15 seconds, and uses streams if that is refused.
+     * cannot grant this lease, calls fail with the code "unsupported". The default is 15 seconds,
+     * or the cluster's limit if that is lower.
      */
     public Builder lease(Duration lease) {
       if (EventLoop.millis(lease) == 0) {
@@ -261,15 +254,9 @@ public final class Ringlock implements AutoCloseable {
       return this;
     }
 
-    /** Sets whether each lock is held by a stream at one server, instead of by a session. */
-    public Builder streams(boolean streams) {
-      this.streams = streams;
-      return this;
-    }
-
     /**
-     * Sets a listener for failed renewals, changes of server and the fallback to streams. It
-     * receives one event at a time, in a thread of the client, and cannot delay a renewal.
+     * Sets a listener for failed renewals and changes of server. It receives one event at a time,
+     * in a thread of the client, and cannot delay a renewal.
      */
     public Builder onEvent(Consumer<Event> listener) {
       this.listener = Objects.requireNonNull(listener);
@@ -284,17 +271,18 @@ public final class Ringlock implements AutoCloseable {
               token,
               checkedContext(),
               EventLoop.millis(outageTimeout),
-              new Sessions.Options(streams, leaseMillis, labelOrDefault()),
+              leaseMillis,
+              labelOrDefault(),
               listener);
       return new Ringlock(new Client(options, HttpCluster::new), lockspace);
     }
 
     /** Returns a client of a stand-in, which receives the label. Nothing connects to the URL. */
     Ringlock buildFor(BiFunction<Client, String, Cluster> standIn) {
-      var sessions = new Sessions.Options(false, 0, labelOrDefault());
-      var options = new Client.Options(List.of("http://0.0.0.0"), "", null, 0, sessions, null);
+      var options =
+          new Client.Options(List.of("http://0.0.0.0"), "", null, 0, 0, labelOrDefault(), null);
       return new Ringlock(
-          new Client(options, client -> standIn.apply(client, sessions.label())), lockspace);
+          new Client(options, client -> standIn.apply(client, options.label())), lockspace);
     }
 
     private String labelOrDefault() {

@@ -7,7 +7,6 @@ public final class RinglockException extends RuntimeException {
   private static final long serialVersionUID = 1;
 
   private final String code;
-  private boolean fromLockApi;
   private boolean revocation;
   private transient Server server;
 
@@ -18,6 +17,13 @@ public final class RinglockException extends RuntimeException {
 
   static RinglockException unavailable(String message) {
     return new RinglockException("unavailable", message);
+  }
+
+  /** Explains a refusal that a server of version 0.11.0 or later gives only at a wrong URL. */
+  static RinglockException unknownRequest(String cause) {
+    String advice = "); check the URL, or update lockd-web if it is older than version 0.11.0";
+    return new RinglockException(
+        "unsupported", "the server does not know the request (" + cause + advice);
   }
 
   static RinglockException lost() {
@@ -49,16 +55,6 @@ public final class RinglockException extends RuntimeException {
     return this.code.equals(code);
   }
 
-  /** Marks the error as an answer of lockd-web, unlike one of a proxy or the network. */
-  RinglockException fromLockApi() {
-    fromLockApi = true;
-    return this;
-  }
-
-  boolean isFromLockApi() {
-    return fromLockApi;
-  }
-
   RinglockException revoked(boolean revoked) {
     revocation = revoked;
     return this;
@@ -88,9 +84,12 @@ public final class RinglockException extends RuntimeException {
     return !is("unavailable") && !is("gone") && !is("limit");
   }
 
-  /** Returns whether the other servers would refuse too. They may have another list of callers. */
+  /**
+   * Returns whether the other servers would refuse too. They may have another list of callers, or
+   * another version.
+   */
   boolean isFinal() {
-    return isRefusal() && !is("unauthorized");
+    return isRefusal() && !is("unauthorized") && !is("unsupported");
   }
 
   boolean refusesCaller() {

@@ -14,7 +14,7 @@ final class Servers {
   Servers(List<Site> sites, Reporter reporter) {
     this.sites = sites;
     this.reporter = reporter;
-    preferred = sites.get(0).servers().get(0);
+    preferred = sites.getFirst().servers().getFirst();
   }
 
   List<Server> all() {
@@ -54,31 +54,24 @@ final class Servers {
     for (Site site : sites) {
       site.refresh(false);
     }
-    return new Rotation(preferred(), false);
-  }
-
-  /** Returns a rotation that stays at this server, and has no effect on other requests. */
-  Rotation pinnedTo(Server server) {
-    return new Rotation(server, true);
+    return new Rotation(preferred());
   }
 
   // The name may no longer have the preferred address.
   private Server preferred() {
     if (!preferred.site.servers().contains(preferred)) {
-      preferred = preferred.site.servers().get(0);
+      preferred = preferred.site.servers().getFirst();
     }
     return preferred;
   }
 
   /** The way of one request through the list. Time-outs and pauses grow with each round. */
   final class Rotation {
-    private final boolean pinned;
     private Server server;
     private int failures;
 
-    private Rotation(Server server, boolean pinned) {
+    private Rotation(Server server) {
       this.server = server;
-      this.pinned = pinned;
     }
 
     Server server() {
@@ -86,22 +79,17 @@ final class Servers {
     }
 
     long timeoutMillis() {
-      return failures == 0 ? 1000 : 1000L << Math.min(failures / length(), 2);
+      return failures == 0 ? 1000 : 1000L << Math.min(failures / count(), 2);
     }
 
     /** Moves to the next server, and returns the pause before the next attempt. */
     long advance(RinglockException failure) {
-      if (!pinned) {
-        recentFailure = failure;
-        server = leave(server);
-      }
-      return ++failures % length() == 0 ? 100L * Math.min(failures / length(), 5) : 0;
+      recentFailure = failure;
+      server = leave(server);
+      return ++failures % count() == 0 ? 100L * Math.min(failures / count(), 5) : 0;
     }
 
     void onAnswer(Server from) {
-      if (pinned) {
-        return;
-      }
       recentFailure = null;
       if (failures > 0) {
         preferred = from;
@@ -112,10 +100,6 @@ final class Servers {
         }
         working = from;
       }
-    }
-
-    private int length() {
-      return pinned ? 1 : count();
     }
   }
 }

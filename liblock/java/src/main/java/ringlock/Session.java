@@ -7,17 +7,15 @@ import java.util.Set;
 import java.util.function.Consumer;
 
 /** The life of one HTTP session, from its opening to its end (docs/reference/http-sessions.md). */
-final class Session implements Lease.Owner, Client.Activity {
-  private static final Lease.Pace PACE = new Lease.Pace(2, 500);
+final class Session implements Client.Activity {
+  // An unused session stays for a third of its lease, or for this long until that is known.
+  private static final long OPENING_LINGER_MILLIS = 5000;
 
   final Client client;
   final Operations operations;
   final EventPoll events;
   final Outcomes outcomes;
 
-  private final long leaseMillis;
-  private final boolean shared;
-  private final Outage opening;
   private final RepeatedRequest openOrClose;
   private final EventLoop.Timer timer;
 
@@ -29,21 +27,22 @@ final class Session implements Lease.Owner, Client.Activity {
   private String secret;
   private Lease lease;
   private long marginMillis;
+  private long lingerMillis = OPENING_LINGER_MILLIS;
   private boolean ended;
   private boolean closing;
 
-  Session(Client client, long leaseMillis, String label, boolean shared) {
+  /** With a lease of 0, the cluster chooses it. */
+  Session(Client client, long leaseMillis, String label) {
     this.client = client;
-    this.leaseMillis = leaseMillis;
-    this.shared = shared;
     operations = new Operations(client, this);
     events = new EventPoll(client, this);
     outcomes = new Outcomes(client, this);
     timer = client.loop.timer();
-    opening = client.newOutage();
     openOrClose = new RepeatedRequest(client);
     client.activities.add(this);
-    Request open = Request.post("/v1/sessions", Map.of("lease_ms", leaseMillis, "label", label));
+    Map<String, Object> fields =
+        leaseMillis == 0 ? Map.of("label", label) : Map.of("lease_ms", leaseMillis, "label", label);
+    Request open = Request.post("/v1/sessions", fields);
     openOrClose.start(
         (server, timeout) -> {
           openSent = new Moment();
@@ -87,26 +86,11 @@ final class Session implements Lease.Owner, Client.Activity {
   }
 
   Request request(String method, String suffix, String body) {
-    return new Request(method, "/v1/sessions/" + id + suffix, body, secret, false);
+    return new Request(method, "/v1/sessions/" + id + suffix, body, secret);
   }
 
-  @Override
-  public Servers.Rotation rotation() {
-    return client.servers.rotation();
-  }
-
-  @Override
-  public Exchange renewal(Server server) {
-    return new Exchange(client, server, request("PUT", "", ""), Exchange.NO_TIMEOUT);
-  }
-
-  @Override
-  public void onRenewed(Server server, Reply reply) {
-    events.onRenewed(server, reply.number("last_event"));
-  }
-
-  @Override
-  public void onLost() {
+  /** Cleans up. The locks have been signalled already. */
+  void onLost() {
     end(SessionRequest::onSessionLost);
   }
 
@@ -153,32 +137,19 @@ final class Session implements Lease.Owner, Client.Activity {
     id = reply.identifier("id");
     secret = reply.identifier("secret");
     marginMillis = Math.max(0, reply.number("lease_ms") - reply.number("valid_ms"));
-    lease = new Lease(client, this, PACE, new Deadline(openSent, reply));
+    lingerMillis = reply.number("lease_ms") / 3;
+    lease = new Lease(client, this, new Deadline(openSent, reply));
     if (checkValid()) {
       operations.flush();
       closeIfUnused();
     }
   }
 
-  // Another server may be newer, so the lack of sessions counts only after all have been asked.
   private void onOpenFailed(RinglockException error) {
-    String advice =
-        "the server is too old for sessions; update lockd-web to version 0.10.0 or later, "
-            + "or set no lease: ";
-    RinglockException failure =
-        error.is("not_found")
-            ? new RinglockException("unsupported", advice + error.getMessage()).from(error.server())
-            : error;
-    opening.add(failure);
-    RinglockException unsupported = opening.isComplete() ? opening.find("unsupported") : null;
-    if (unsupported != null && client.sessions.fallBack(unsupported)) {
-      end(SessionRequest::onStreamsInUse);
-    } else if (unsupported != null) {
-      end(each -> each.onRefused(unsupported));
-    } else if (failure.isFinal() && !failure.is("unsupported")) {
-      end(each -> each.onRefused(failure));
+    if (error.isFinal()) {
+      end(each -> each.onRefused(error));
     } else {
-      List.copyOf(requests).forEach(each -> each.onSetback(failure));
+      List.copyOf(requests).forEach(each -> each.onSetback(error));
     }
   }
 
@@ -205,8 +176,7 @@ final class Session implements Lease.Owner, Client.Activity {
       return;
     }
     if (!ended) {
-      boolean lingers = (shared || lease == null) && !client.isShuttingDown();
-      timer.set(lingers ? leaseMillis / 3 : 0, this::onLost);
+      timer.set(client.isShuttingDown() ? 0 : lingerMillis, this::onLost);
     } else if (lease == null) {
       client.activities.remove(this);
     } else {

@@ -5,12 +5,8 @@ import java.util.Map;
 
 /** An arrival in a session. It waits like a request for a lock, and its grant means an outcome. */
 final class SessionArrival extends SessionRequest {
-  // Older servers refuse a withdrawal, so it goes around the list this many times.
-  private static final int WITHDRAWAL_ROUNDS = 3;
-
   private final Arrival call;
   private boolean mayHaveCounted;
-  private int refusals;
 
   SessionArrival(Session session, Arrival call) {
     super(session);
@@ -61,7 +57,7 @@ final class SessionArrival extends SessionRequest {
       return;
     }
     if (status.error() != null) {
-      onError(status.error());
+      fail(explainRefusal(status.error()));
     } else if (status.state().equals("waiting")) {
       onWaiting();
     } else if (call.isDone()) {
@@ -100,11 +96,7 @@ final class SessionArrival extends SessionRequest {
 
   @Override
   void onRefused(RinglockException error) {
-    if (number() == 0 && error.is("unsupported")) {
-      onStreamsInUse();
-    } else {
-      fail(explain(error));
-    }
+    fail(explain(error));
   }
 
   @Override
@@ -114,11 +106,6 @@ final class SessionArrival extends SessionRequest {
     } else {
       onRefused(RinglockException.unavailable("the session has expired or was revoked"));
     }
-  }
-
-  @Override
-  void onStreamsInUse() {
-    call.useStream();
   }
 
   /** Ends the arrival with an answer of the cluster. */
@@ -139,19 +126,6 @@ final class SessionArrival extends SessionRequest {
       state = State.QUEUED;
       session.events.start();
       call.onQueued();
-    }
-  }
-
-  private void onError(RinglockException error) {
-    if (!isTooOld(error)) {
-      fail(error);
-    } else if (state == State.WITHDRAWING
-        && ++refusals < WITHDRAWAL_ROUNDS * session.client.servers.count()) {
-      session.operations.repeatElsewhere(this);
-    } else if (mayHaveCounted || call.isDone()) {
-      fail(Arrival.inDoubt(Arrival.serverTooOld()));
-    } else {
-      call.useStream();
     }
   }
 }

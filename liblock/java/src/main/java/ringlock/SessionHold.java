@@ -13,7 +13,7 @@ final class SessionHold extends SessionRequest implements Hold {
   SessionHold(Session session, Acquisition call) {
     super(session);
     this.call = call;
-    isCampaign = call.spec.value() != null && !call.needsOwnSession();
+    isCampaign = call.spec.value() != null;
   }
 
   @Override
@@ -39,10 +39,8 @@ final class SessionHold extends SessionRequest implements Hold {
     if (!session.checkValid()) {
       return;
     }
-    if (status.error() != null && isCampaign && isPending() && isTooOld(status.error())) {
-      call.onCampaignRefused();
-    } else if (status.error() != null) {
-      onRefused(status.error());
+    if (status.error() != null) {
+      onRefused(isCampaign ? explainRefusal(status.error()) : status.error());
     } else if (state == State.ASKING || state == State.QUEUED) {
       onAnswer(status);
     } else if (state == State.KEEPING && status.state().equals("kept")) {
@@ -85,11 +83,6 @@ final class SessionHold extends SessionRequest implements Hold {
   }
 
   @Override
-  void onStreamsInUse() {
-    call.onRetry(true);
-  }
-
-  @Override
   public long marginMillis() {
     return session.marginMillis();
   }
@@ -108,7 +101,7 @@ final class SessionHold extends SessionRequest implements Hold {
 
   private void onAnswer(LockStatus status) {
     switch (status.state()) {
-      case "granted":
+      case "granted" -> {
         token = status.token();
         if (call.spec.keepMillis() == 0) {
           handOver();
@@ -117,22 +110,22 @@ final class SessionHold extends SessionRequest implements Hold {
           call.onKeeping();
           session.operations.add(this);
         }
-        break;
-      case "waiting":
+      }
+      case "waiting" -> {
         state = State.QUEUED;
         session.events.start();
         call.onQueued();
-        break;
-      case "busy":
+      }
+      case "busy" -> {
         state = State.REFUSED;
         call.onRefused(new RinglockException("busy", "the lock is in use"));
-        break;
-      case "retry":
+      }
+      case "retry" -> {
         state = State.REFUSED;
-        call.onRetry(false);
-        break;
-      default:
-        call.onBroken(RinglockException.unavailable("the request ended as " + status.state()));
+        call.onRetry();
+      }
+      default ->
+          call.onBroken(RinglockException.unavailable("the request ended as " + status.state()));
     }
   }
 

@@ -23,7 +23,7 @@ abstract class SessionRequest {
 
   private long number; // It is 0 until the request is sent.
   private boolean lost;
-  private Consumer<Boolean> onReleased = wasHeld -> {};
+  private Consumer<Boolean> onReleased = _ -> {};
 
   SessionRequest(Session session) {
     this.session = session;
@@ -42,15 +42,12 @@ abstract class SessionRequest {
 
   abstract void onSessionLost();
 
-  /** The session cannot be opened, and the client uses streams from now on. */
-  abstract void onStreamsInUse();
-
   /** An attempt has failed in such a way that its operation may have been executed. */
   void onDoubt() {}
 
-  /** Returns whether the error may mean that the server or the cluster lacks an operation. */
-  static boolean isTooOld(RinglockException error) {
-    return error.is("unsupported") || error.is("invalid");
+  /** The client checks each candidacy and arrival, so only an old server calls one invalid. */
+  static RinglockException explainRefusal(RinglockException error) {
+    return error.is("invalid") ? RinglockException.unknownRequest(error.getMessage()) : error;
   }
 
   final long number() {

@@ -117,8 +117,8 @@ final class Site {
 
   // The known servers keep their order, because name servers rotate their answers.
   private void setAddresses(InetAddress[] found) {
-    if (servers.get(0).address == null) {
-      servers.get(0).address = found[0];
+    if (servers.getFirst().address == null) {
+      servers.getFirst().address = found[0];
     }
     Set<InetAddress> missing = new LinkedHashSet<>(List.of(found));
     List<Server> updated = new ArrayList<>(servers);

@@ -118,11 +118,10 @@ final class TlsChannel {
   private void computeInWorker() {
     try {
       runTasks();
-      loop.execute(
-          () -> {
-            computing = false;
-            resume.run();
-          });
+      loop.execute(() -> {
+        computing = false;
+        resume.run();
+      });
     } catch (RuntimeException | OutOfMemoryError e) {
       // The exchange times out.
     }

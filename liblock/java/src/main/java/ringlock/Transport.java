@@ -77,9 +77,6 @@ final class Transport {
     if (request.secret() != null) {
       text.append("Ringlock-Secret: ").append(request.secret()).append("\r\n");
     }
-    if (request.heartbeats()) {
-      text.append("Ringlock-Heartbeats: 1\r\n");
-    }
     text.append("Content-Length: ").append(Names.bytes(request.body())).append("\r\n\r\n");
     return ByteBuffer.wrap(text.append(request.body()).toString().getBytes(StandardCharsets.UTF_8));
   }
@@ -90,7 +87,7 @@ final class Transport {
     if (ready == null || ready.isEmpty()) {
       return new Connection(loop, this, server, server.site.usesTls ? context : null);
     }
-    Connection newest = ready.get(ready.size() - 1);
+    Connection newest = ready.getLast();
     forget(newest);
     return newest;
   }
@@ -116,10 +113,10 @@ final class Transport {
     List.copyOf(idle.getOrDefault(server, List.of())).forEach(Connection::close);
   }
 
-  /** Closes all connections without a callback, except for the streams that hold locks. */
+  /** Closes all connections without a callback. */
   void reset() {
     List.copyOf(idle.keySet()).forEach(this::closeIdle);
-    List.copyOf(exchanges).forEach(Exchange::reset);
+    List.copyOf(exchanges).forEach(Exchange::close);
   }
 
   /** From now on, each connection is closed after its response. */
