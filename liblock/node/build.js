@@ -2,14 +2,12 @@
 // directory, and for the package.json in the repository's root, which a git URL requires.
 import { execFileSync, execSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
-import { fileURLToPath } from "node:url";
 
-process.chdir(dirname(fileURLToPath(import.meta.url)));
+process.chdir(import.meta.dirname);
 
 // npm does not install the compilers of a directory that it links. The options override those that
 // are inherited from the user's own npm command.
-if (!existsSync("node_modules/esbuild") || !existsSync("node_modules/typescript")) {
+if (!existsSync("node_modules/esbuild") || !existsSync("node_modules/@typescript/native")) {
   execSync(
     "npm ci --prefix . --no-global --no-dry-run --include dev --include optional " +
       "--ignore-scripts --prefer-offline --no-audit --no-fund",
@@ -18,7 +16,7 @@ if (!existsSync("node_modules/esbuild") || !existsSync("node_modules/typescript"
 }
 
 const { buildSync } = await import("esbuild");
-const options = { bundle: true, platform: "node", target: "node18" };
+const options = { bundle: true, platform: "node", target: "node26" };
 
 // The thread's code is embedded as a string, which bundlers and test runners leave unchanged.
 const thread = buildSync({ ...options, entryPoints: ["src/sessions/worker.ts"], write: false });
@@ -33,9 +31,13 @@ for (const [outdir, format, type] of [
   writeFileSync(`${outdir}/package.json`, JSON.stringify({ type }));
 }
 
-execFileSync(process.execPath, ["node_modules/typescript/bin/tsc", "--emitDeclarationOnly"], {
-  stdio: "inherit",
-});
+execFileSync(
+  process.execPath,
+  ["node_modules/@typescript/native/bin/tsc", "--emitDeclarationOnly"],
+  {
+    stdio: "inherit",
+  },
+);
 // The declarations in the other folders are not part of the public interface.
 for (const folder of [".", "stand-in"]) {
   mkdirSync(`dist/cjs/${folder}`, { recursive: true });

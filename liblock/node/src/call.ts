@@ -12,7 +12,7 @@ import type { Workload } from "./workload.js";
 
 // Even the shortest wait allows for one silent server and the response of the next.
 const FIRST_RESPONSE_MS = 1500;
-// A server's own verdict at the end of a wait takes a moment to arrive.
+// A response that is on its way at the end of a wait takes a moment to arrive.
 const LAST_RESPONSE_MS = 300;
 // A participant whose wait is over tries for this long to leave its barrier intact.
 const WITHDRAWAL_MS = 3000;
@@ -49,7 +49,7 @@ export class Call {
   readonly #waitMs: number;
   #until: number;
   readonly #signal?: AbortSignal;
-  #queuedIn?: "session" | "stream";
+  #isQueued = false;
   #outage?: Outage;
   #reject?: (error: unknown) => void;
   #stopTimer?: () => void;
@@ -66,12 +66,6 @@ export class Call {
 
   get onlyTries(): boolean {
     return this.#waitMs === 0;
-  }
-
-  /** The field `wait_ms`. A wait that is too long for a server is limited only by this class. */
-  get serverWaitMs(): number | undefined {
-    const left = this.onlyTries ? 0 : Math.max(1, Math.ceil(this.#until - monotonicMs()));
-    return left > MAX_DELAY_MS ? undefined : left;
   }
 
   /** Returns the result of `work`, unless the call gives up first. `discard` gets a late result. */
@@ -108,10 +102,10 @@ export class Call {
     this.#reject?.(error);
   }
 
-  /** Records that the request is queued. For a stream, the server enforces the wait limit. */
-  queued(where: "session" | "stream"): void {
-    this.#queuedIn = where;
-    if (where === "session" && monotonicMs() >= this.#until) this.#expire();
+  /** Records that the request is queued. */
+  queued(): void {
+    this.#isQueued = true;
+    if (monotonicMs() >= this.#until) this.#expire();
   }
 
   /** Lets the call go on beyond its wait limit. */
@@ -132,7 +126,7 @@ export class Call {
   /** Records a failed attempt that took `ms`. The call tries every server before it gives up. */
   failed(server: Server, cause: unknown, ms: number): void {
     const { servers, outageTimeoutMs } = this.#context;
-    this.#queuedIn = undefined;
+    this.#isQueued = false;
     this.#outage ??= { round: new Round(servers), failures: 0, limits: 0, ms: 0, server, cause };
     const outage = this.#outage;
     outage.round.add(server, cause);
@@ -142,7 +136,7 @@ export class Call {
     outage.limits = hasCode(cause, "limit") ? outage.limits + 1 : 0;
     const isOver = outage.ms >= outageTimeoutMs;
     if (++outage.failures < servers.count || !(isOver || outage.round.isComplete)) return;
-    const refusal = outage.round.find("unauthorized");
+    const refusal = outage.round.find("unauthorized") ?? outage.round.find("unsupported");
     if (refusal || outage.limits >= servers.count) return this.end(refusal ?? cause);
     // One more attempt is allowed, because the first may have used a stale connection.
     const overdue = outage.failures > servers.count && monotonicMs() >= this.#until;
@@ -155,7 +149,7 @@ export class Call {
     if (left > 0) {
       const timer = setTimeout(() => this.#watchLimit(), Math.min(left, MAX_DELAY_MS));
       this.#stopTimer = () => clearTimeout(timer);
-    } else if (this.#queuedIn === "session") {
+    } else if (this.#isQueued) {
       this.#expire();
     } else {
       const grace = Math.max(FIRST_RESPONSE_MS - this.#waitMs, LAST_RESPONSE_MS);
@@ -164,14 +158,14 @@ export class Call {
   }
 
   #expire(): void {
-    if (!this.#queuedIn && this.isInLine?.()) {
+    if (!this.#isQueued && this.isInLine?.()) {
       this.#stopTimer = countDown(LAST_RESPONSE_MS, () => this.#expire(), 1);
       return;
     }
-    if (!this.#queuedIn) return this.end(this.#unavailable());
+    if (!this.#isQueued) return this.end(this.#unavailable());
     if (!this.onLimit) return this.timeOut();
     this.#stopTimer?.();
-    this.#queuedIn = undefined;
+    this.#isQueued = false;
     this.#until = monotonicMs() + WITHDRAWAL_MS;
     this.#stopTimer = countDown(WITHDRAWAL_MS, () => this.#expire());
     this.onLimit();

@@ -11,7 +11,7 @@ export interface Name {
   lockspace: string;
 }
 
-/** What the program asks for, whether a session or a stream carries the request. */
+/** What the program asks for. */
 export type Claim = Name & { maxHoldMs?: number } & (
     | { kind: "lock"; mode?: "shared"; slots?: number; notify?: true }
     | { kind: "once"; atLeastMs: number }
@@ -44,7 +44,7 @@ export function checkArrival(arrival: Arrival): void {
   if (
     typeof value !== "string" ||
     Buffer.byteLength(value) > MAX_VALUE_BYTES ||
-    /\p{Cs}/u.test(value)
+    !value.isWellFormed()
   )
     throw new RinglockError("invalid", `value must be at most ${MAX_VALUE_BYTES} bytes of UTF-8`);
 }

@@ -10,13 +10,14 @@ import { HttpCluster } from "./http-cluster.js";
 import type { GrantedLock, Lock } from "./lock.js";
 import { GrantedSet, inLockOrder, type LockSet, takeAll } from "./lock-set.js";
 import { limitAfter } from "./max-hold.js";
-import type {
-  BarrierOptions,
-  ClientOptions,
-  HoldOptions,
-  LockOptions,
-  LockSetOptions,
-  WaitOptions,
+import {
+  type BarrierOptions,
+  type ClientOptions,
+  type HoldOptions,
+  type LockOptions,
+  type LockSetOptions,
+  refuseRemovedOptions,
+  type WaitOptions,
 } from "./options.js";
 import type { BarrierResult, Holder, Leader } from "./results.js";
 import { Servers } from "./servers.js";
@@ -33,18 +34,14 @@ export class Client {
   readonly #context: CallContext;
 
   constructor(options: ClientOptions = {}) {
+    refuseRemovedOptions(options);
     const reporter = new Reporter(options.onEvent);
     const [servers, workload] = [Servers.from(options, reporter), new Workload()];
     this.#context = { servers, workload, outageTimeoutMs: options.outageTimeoutMs ?? 10_000 };
     this.#cluster =
       (options as InternalOptions)[CLUSTER]?.(this.#context) ??
-      new HttpCluster(this.#context, reporter, options);
+      new HttpCluster(this.#context, options);
     this.#lockspace = options.lockspace ?? "default";
-  }
-
-  /** Whether new locks are tied to connections, by choice or because no session is available. */
-  get usesStreams(): boolean {
-    return this.#cluster.usesStreams;
   }
 
   /** Replaces the token, also for the locks that are held. It must belong to the same caller. */
@@ -55,7 +52,6 @@ export class Client {
 
   /** Replaces the option `tls`, such as a renewed client certificate, for all further requests. */
   setTls(tls: ConnectionOptions): void {
-    this.#cluster.checkTls(tls);
     this.#context.servers.setTls(withAuthorities(tls));
     updateCredentials(this.#context.servers, true);
   }
@@ -160,8 +156,7 @@ export class Client {
 
   /**
    * Waits until this caller leads. Others can read the value, which has up to 64 bytes. The
-   * candidacy shares the client's session, so revoking the leader ends all its locks. Before cluster
-   * format 13, and at servers before version 0.11.0, it has its own session.
+   * candidacy shares the client's session, so revoking the leader ends all its locks.
    */
   campaign(name: string, value: string, options: WaitOptions & HoldOptions = {}): Promise<Lock> {
     const { maxHoldMs } = options;
@@ -186,9 +181,6 @@ export class Client {
    * Waits until `parties` participants have arrived, of which each call is one. It rejects with the
    * code "broken" if one of them cancels or loses its session. After "unavailable", the arrival may
    * or may not have been counted.
-   *
-   * With streams, before cluster format 13 and at servers before version 0.11.0, the arrival does
-   * not use the session, and the failure of its server breaks the barrier too.
    */
   async barrier(
     name: string,

@@ -1,4 +1,3 @@
-import type { ConnectionOptions } from "node:tls";
 import type { Call, CallContext } from "./call.js";
 import type { Arrival, Claim, Name } from "./claim.js";
 import type { GrantedLock } from "./lock.js";
@@ -7,9 +6,6 @@ import type { BarrierResult, Holder, Leader } from "./results.js";
 
 /** Where the calls of one client go: to the servers, or to a stand-in. */
 export interface Cluster {
-  readonly usesStreams: boolean;
-  /** Throws if the client's locks could not be renewed with these options. */
-  checkTls(tls: ConnectionOptions): void;
   acquire(claim: Claim, call: Call): Promise<GrantedLock>;
   holders(name: Name, call: Call): Promise<Holder[]>;
   leader(name: Name, call: Call): Promise<Leader | null>;

@@ -6,7 +6,7 @@ const BRAND = Symbol.for("ringlock.error");
  * - `revoked`: an administrator has revoked it.
  * - `expired`: the cluster no longer has it.
  * - `refused`: the servers did not accept the client's credentials until the deadline.
- * - `unreachable`: no server renewed it in time, or its stream was broken.
+ * - `unreachable`: no server renewed it in time.
  * - `paused`: the program did not run, so it could not renew it.
  * - `max_hold`: the program has had it for `maxHoldMs`.
  */
@@ -70,14 +70,10 @@ export function hasCode(error: unknown, ...codes: string[]): boolean {
   return error instanceof RinglockError && codes.includes(error.code);
 }
 
-/** Whether another attempt at the same server would fail in the same way. */
-export function isRefusal(error: unknown): boolean {
-  return error instanceof RinglockError && !hasCode(error, "unavailable", "gone", "limit");
-}
-
-/** Whether the other servers would refuse too. They may have another list of callers. */
+/** Whether the other servers would refuse too. They may have other callers, or another version. */
 export function isFinal(error: unknown): boolean {
-  return isRefusal(error) && !hasCode(error, "unauthorized");
+  const dependsOnServer = ["unavailable", "gone", "limit", "unauthorized", "unsupported"];
+  return error instanceof RinglockError && !dependsOnServer.includes(error.code);
 }
 
 /** Describes a loss. The last argument is the message of the last error of a renewal. */
@@ -95,8 +91,18 @@ export function lostArrivalError(): RinglockError {
   );
 }
 
+/** Explains a refusal that a server of version 0.11.0 or later gives only at a wrong URL. */
+export function unknownRequestError(cause: string): RinglockError {
+  return new RinglockError(
+    "unsupported",
+    `the server does not know the request (${cause}); ` +
+      "check the URL, or update lockd-web if it is older than version 0.11.0",
+  );
+}
+
 /** Converts an error of the lock API. */
 export function errorFrom(code: string, message: string, reason?: string): RinglockError {
+  if (code === "not_found") return unknownRequestError(message);
   if (code === "unauthorized")
     message +=
       "; RINGLOCK_TOKEN or the option token is missing, wrong or removed: `lockctl callers list` " +

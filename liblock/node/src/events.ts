@@ -6,9 +6,8 @@ export interface ClientEvent {
   /**
    * - `renewal_failed`: one attempt has failed, and the client goes on trying until the deadline.
    * - `server_changed`: the client has moved to another server, which has answered.
-   * - `streams_in_use`: no session is available, so new locks use streams for a minute.
    */
-  kind: "renewal_failed" | "server_changed" | "streams_in_use";
+  kind: "renewal_failed" | "server_changed";
   /** The URL, followed by the address if the URL has a host name. */
   server?: string;
   error?: unknown;
@@ -23,7 +22,7 @@ export class Reporter implements ServerObserver {
     this.#hook = hook;
   }
 
-  report(event: ClientEvent): void {
+  #report(event: ClientEvent): void {
     if (!this.#hook) return;
     Promise.resolve(event)
       .then(this.#hook)
@@ -31,11 +30,11 @@ export class Reporter implements ServerObserver {
   }
 
   onRenewalFailed(server: string, error: unknown): void {
-    this.report({ kind: "renewal_failed", server, error });
+    this.#report({ kind: "renewal_failed", server, error });
   }
 
   onAnswer(server: string): void {
-    if (this.#working && this.#working !== server) this.report({ kind: "server_changed", server });
+    if (this.#working && this.#working !== server) this.#report({ kind: "server_changed", server });
     this.#working = server;
   }
 }

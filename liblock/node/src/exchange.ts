@@ -37,7 +37,6 @@ export interface Reply {
   token?: string;
   valid_ms?: number;
   value?: string;
-  was_held?: boolean;
   index?: number;
   values?: string[];
   id?: string;
@@ -63,22 +62,20 @@ export interface ExchangeOptions {
 
 /** One request, and the JSON lines of its response. */
 export class Exchange {
-  readonly request: ClientRequest;
+  readonly #request: ClientRequest;
   readonly replies: AsyncGenerator<Reply, undefined>;
-  /** Whether the request may have reached the server. */
-  connected = false;
-  timedOut = false;
+  #connected = false;
 
   constructor(request: ClientRequest, options: ExchangeOptions) {
-    this.request = request;
+    this.#request = request;
     this.#limit(options.timeoutMs);
     request.on("socket", (socket) => {
       if (options.background) socket.unref();
-      this.connected = !socket.connecting;
-      if (this.connected) return;
+      this.#connected = !socket.connecting;
+      if (this.#connected) return;
       const cancel = this.#limit(options.connectTimeoutMs);
       socket.once("encrypted" in socket ? "secureConnect" : "connect", () => {
-        this.connected = true;
+        this.#connected = true;
         cancel?.();
       });
     });
@@ -86,7 +83,7 @@ export class Exchange {
       new Promise((resolve, reject) => {
         request.on("response", resolve).on("error", (error) => {
           const unverified = (request.socket as TLSSocket | null)?.authorizationError;
-          reject(unverified && !this.connected ? new UntrustedCertificate(error) : error);
+          reject(unverified && !this.#connected ? new UntrustedCertificate(error) : error);
         });
       }),
     );
@@ -101,16 +98,13 @@ export class Exchange {
   }
 
   readonly close = (): void => {
-    if (!this.request.destroyed) this.request.destroy(new Error("the server does not answer"));
+    if (!this.#request.destroyed) this.#request.destroy(new Error("the server does not answer"));
   };
 
   #limit(ms?: number): (() => void) | undefined {
     if (ms === undefined) return undefined;
-    const cancel = countDown(ms, () => {
-      this.timedOut = true;
-      this.close();
-    });
-    this.request.on("close", cancel);
+    const cancel = countDown(ms, this.close);
+    this.#request.on("close", cancel);
     return cancel;
   }
 }
@@ -143,9 +137,8 @@ function parse(line: string, status: number): Reply {
   }
 }
 
-// After a heartbeat, any error arrives with the status 200.
 function errorOf({ error = "", message, reason }: Reply, status: number): Error {
-  const codes = status === 200 ? Object.values(ERRORS_BY_STATUS).flat() : ERRORS_BY_STATUS[status];
-  if (!codes?.includes(error) || typeof message !== "string") return new ForeignResponse(status);
+  if (!ERRORS_BY_STATUS[status]?.includes(error) || typeof message !== "string")
+    return new ForeignResponse(status);
   return errorFrom(error, status >= 429 ? `${message} (status ${status})` : message, reason);
 }

@@ -1,7 +1,7 @@
 import { LazyAbortController, onAbort } from "./abort.js";
 import { monotonicMs } from "./clock.js";
 import { hasCode, RinglockError } from "./error.js";
-import { ASYNC_DISPOSE, type GrantedLock, type Lock } from "./lock.js";
+import type { GrantedLock, Lock } from "./lock.js";
 
 const MAX_NAMES = 64;
 const FIRST_PATIENCE_MS = 1000;
@@ -87,7 +87,7 @@ export class GrantedSet implements LockSet {
       if (result.status === "rejected") throw result.reason;
   };
 
-  [ASYNC_DISPOSE](): Promise<void> {
+  [Symbol.asyncDispose](): Promise<void> {
     return this.release();
   }
 }

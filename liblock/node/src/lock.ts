@@ -5,10 +5,6 @@ import { type MaxHoldTerms, watchLimit } from "./max-hold.js";
 
 const RELEASED = new RinglockError("gone", "the lock was released");
 
-// Node.js before 18.18 lacks the symbol, and compilers use this substitute for `await using`.
-export const ASYNC_DISPOSE: typeof Symbol.asyncDispose =
-  Symbol.asyncDispose ?? (Symbol.for("Symbol.asyncDispose") as never);
-
 /** A granted lock, semaphore slot or leadership. */
 export interface Lock {
   /** The fencing token. A later conflicting holder has a higher one. */
@@ -30,11 +26,11 @@ export interface Lock {
 
 type Validity = Pick<Deadline, "leftMs" | "loss">;
 
-/** The program's view of a lock in a session or a stream. */
+/** The program's view of a lock in a session or a stand-in. */
 export class GrantedLock implements Lock {
   readonly #deadline: Validity;
   readonly #sendRelease: (lost: boolean) => Promise<boolean>;
-  readonly #terms?: MaxHoldTerms;
+  readonly #terms: MaxHoldTerms;
   readonly #ended = new LazyAbortController();
   readonly #wanted = new LazyAbortController();
   #limit?: { deadline: Deadline; stop(): void };
@@ -46,7 +42,7 @@ export class GrantedLock implements Lock {
     readonly token: bigint,
     deadline: Validity,
     sendRelease: (lost: boolean) => Promise<boolean>,
-    terms?: MaxHoldTerms,
+    terms: MaxHoldTerms,
   ) {
     this.#deadline = deadline;
     this.#sendRelease = sendRelease;
@@ -83,13 +79,12 @@ export class GrantedLock implements Lock {
     return this.#released;
   };
 
-  [ASYNC_DISPOSE](): Promise<void> {
+  [Symbol.asyncDispose](): Promise<void> {
     return this.release();
   }
 
-  /** Starts the maximum hold, which only a lock in a session can have. */
+  /** Starts the maximum hold. */
   limitTo(deadline: Deadline): void {
-    if (!this.#terms) throw new Error("a stream has no maximum hold");
     const check = () => this.validForMs() > 0;
     const release = () => void this.#sendOnce(true);
     const stops = [

@@ -1,4 +1,5 @@
 import type { ConnectionOptions } from "node:tls";
+import { RinglockError } from "./error.js";
 import type { ClientEvent } from "./events.js";
 
 export interface ClientOptions {
@@ -11,7 +12,7 @@ export interface ClientOptions {
   token?: string;
   /**
    * A private authority (`ca`), or a client certificate (`cert` and `key`). A function or a
-   * `secureContext` cannot be passed to the thread that renews sessions, and so implies `streams`.
+   * `secureContext` cannot be passed to a thread, so the event loop then renews the session.
    * Without `ca` or a `secureContext`, the client trusts exactly RINGLOCK_CA, if that is set.
    */
   tls?: ConnectionOptions;
@@ -20,16 +21,24 @@ export interface ClientOptions {
   /** How long a call keeps trying while no server works. The default is 10,000. */
   outageTimeoutMs?: number;
   /**
-   * The lease of the session. Calls fail with the code "unsupported" if it is not available. By
-   * default the client asks for 15,000, and falls back to streams.
+   * The lease of the session. Calls fail with the code "unsupported" if it is not available. The
+   * default is 15,000, or the cluster's limit if that is lower.
    */
   leaseMs?: number;
   /** Names the session in `lockctl show`. The default has the host, the program and its pid. */
   label?: string;
-  /** Holds each lock through a connection of its own, and ignores `leaseMs` and `label`. */
-  streams?: boolean;
-  /** Reports failed renewals, changes of server and the fallback to streams. */
+  /** Reports failed renewals and changes of server. */
   onEvent?: (event: ClientEvent) => unknown;
+}
+
+/** JavaScript would ignore an unknown option, and the program would silently get a longer lease. */
+export function refuseRemovedOptions(options: ClientOptions): void {
+  if ("streams" in options && options.streams !== undefined)
+    throw new RinglockError(
+      "invalid",
+      "the option streams no longer exists, because all locks belong to a session; remove it, " +
+        "and set leaseMs to 2000 if a dead client's locks must be free as quickly as before",
+    );
 }
 
 export interface WaitOptions {
@@ -42,7 +51,8 @@ export interface WaitOptions {
 export interface HoldOptions {
   /**
    * The lock is lost this long after the program has received it, with the reason "max_hold". The
-   * client releases it a margin later, even if the event loop is blocked. This needs a session.
+   * client releases it a margin later, even if the event loop is blocked, provided that a thread
+   * renews the session.
    */
   maxHoldMs?: number;
 }

@@ -54,10 +54,6 @@ export class Pool {
     for (const socket of this.#idle(server)) socket.destroy();
   }
 
-  hasIdle(server: Server): boolean {
-    return this.#idle(server).some((socket) => !socket.destroyed);
-  }
-
   #idle(server: Server): Socket[] {
     return Object.values(this.#agents.get(server)?.agent.freeSockets ?? {})[0] ?? [];
   }

@@ -11,7 +11,7 @@ const MIN_INTERVAL_MS = 20;
 const MIN_REPEAT_INTERVAL_MS = 150;
 const JITTER = 0.1;
 
-/** The session or stream that is renewed. `failures` counts the attempts since the last success. */
+/** The session that is renewed. `failures` counts the attempts since the last success. */
 export interface Renewable {
   serverCount(): number;
   serverFor(failures: number): Server;
@@ -23,7 +23,6 @@ export class Renewer {
   readonly #deadline: Deadline;
   readonly #target: Renewable;
   readonly #observer: ServerObserver;
-  readonly #firstMs: number;
   #attempts = 0;
   #timer?: NodeJS.Timeout;
   #stopped = false;
@@ -32,7 +31,6 @@ export class Renewer {
     this.#deadline = deadline;
     this.#target = target;
     this.#observer = observer;
-    this.#firstMs = deadline.leftMs();
     this.#rest();
   }
 
@@ -67,10 +65,7 @@ export class Renewer {
     const repeat = this.#schedule(Math.min(attemptTimeoutMs(failures, count), limit), server);
     const since = now();
     try {
-      const validMs = validMsOf(await this.#target.send(server, failures));
-      this.#deadline.extend(since, validMs);
-      if (validMs < this.#firstMs / 2)
-        this.#deadline.fail(new Error("its node may have no quorum"), `${server}`);
+      this.#deadline.extend(since, validMsOf(await this.#target.send(server, failures)));
       this.#rest();
     } catch (error) {
       if (hasCode(error, "gone")) return this.#deadline.lose(error);

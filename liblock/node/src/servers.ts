@@ -117,11 +117,7 @@ function withContext(tls: ConnectionOptions): ConnectionOptions {
 }
 
 function checkUrl(url: string): void {
-  try {
-    if (/^https?:\/\/\S+$/.test(url) && new URL(url)) return;
-  } catch {
-    // The error below has the advice.
-  }
+  if (/^https?:\/\/\S+$/.test(url) && URL.canParse(url)) return;
   throw new RinglockError(
     "invalid",
     `"${url}" is not a URL like http://127.0.0.1:7081; set RINGLOCK_URL or servers`,

@@ -7,7 +7,7 @@ export const RETRY_INTERVAL_MS = 100;
 export const MIN_ATTEMPT_TIMEOUT_MS = 1000;
 export const MAX_ATTEMPT_TIMEOUT_MS = 4000;
 
-/** The limit both of a timer and of the field `wait_ms`. */
+/** The limit of a timer. */
 export const MAX_DELAY_MS = 2 ** 31 - 1;
 
 /** The time-out doubles whenever all servers have failed, so that overload causes few handshakes. */

@@ -2,7 +2,7 @@ import { clearInterval, setInterval } from "node:timers";
 import { onAbort } from "./abort.js";
 import { MAX_DELAY_MS } from "./timing.js";
 
-/** What a shutdown waits for: the calls, the sessions and the locks of streams. */
+/** What a shutdown waits for: the calls, the sessions, the watches and the locks of a stand-in. */
 export class Workload {
   isClosing = false;
   readonly #parts = new Set<{ onClose?: () => void }>();

@@ -8,8 +8,6 @@ export type SessionAddress = Required<Pick<HttpRequest, "path" | "headers">>;
 
 /** One connection of a session, which moves from server to server. */
 export class Connection {
-  /** Whether the last request that has ended may have reached a server. */
-  hasDelivered = false;
   readonly #pool: Pool;
   #server?: Server;
   #exchange?: Exchange;
@@ -34,7 +32,6 @@ export class Connection {
       if (this.#exchange === exchange) this.close();
       throw error;
     } finally {
-      this.hasDelivered = exchange.connected;
       if (this.#exchange === exchange) this.#exchange = undefined;
     }
   }

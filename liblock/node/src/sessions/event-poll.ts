@@ -11,7 +11,7 @@ import {
 } from "../timing.js";
 import { Connection, type SessionAddress } from "./connection.js";
 
-// A server answers within 10 s, or within 20 s before version 0.11.0.
+// A server answers within 10 s.
 export const POLL_TIMEOUT_MS = 23_000;
 
 // An event disappears when its lock is released, so a missing one may never arrive.

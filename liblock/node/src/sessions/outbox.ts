@@ -10,7 +10,7 @@ export interface Operation {
   [field: string]: unknown;
 }
 
-/** Whether the operation starts a request and needs cluster format 13. */
+/** Whether the operation starts a candidacy or an arrival. */
 export function hasValue({ op }: Operation): boolean {
   return op === "campaign" || op === "arrive";
 }

@@ -63,8 +63,7 @@ export class OutcomeReader<Arrival extends FinishedArrival> {
         const ms = monotonicMs() - since;
         since = monotonicMs();
         if (hasCode(error, "gone")) this.#onGone(error);
-        // A server of version 0.10.0 lacks the route, but the next one may have it.
-        if (isFinal(error) && !hasCode(error, "not_found")) {
+        if (isFinal(error)) {
           arrival.call.end(error);
         } else if (unread.size > 0) {
           for (const { call } of [...unread]) call.failed(server, error, ms);

@@ -1,7 +1,7 @@
 import type { Call } from "../call.js";
 import type { Arrival, Claim } from "../claim.js";
 import { CHECK_INTERVAL_MS, type Deadline } from "../deadline.js";
-import { ForeignResponse, lostArrivalError, RinglockError } from "../error.js";
+import { ForeignResponse, lostArrivalError, RinglockError, unknownRequestError } from "../error.js";
 import type { LockState } from "../exchange.js";
 import { GrantedLock } from "../lock.js";
 import type { MaxHoldTerms } from "../max-hold.js";
@@ -13,11 +13,8 @@ const RELEASE_TICKS = 4000 / CHECK_INTERVAL_MS;
 
 export type SessionClaim = Claim | (Arrival & { kind: "arrive" });
 
-/**
- * "again" means that the request has ended without a lock, and that the call may make another.
- * "too old" means that the candidate or the participant cannot share the session.
- */
-export type Outcome = GrantedLock | BarrierResult | "again" | "too old";
+/** "again" means that the request has ended without a lock, and that the call may make another. */
+export type Outcome = GrantedLock | BarrierResult | "again";
 
 const UNFINISHED: Request["phase"][] = ["asking", "waiting", "withdrawing", "keeping", "reading"];
 
@@ -26,8 +23,6 @@ export interface Request {
   number: number;
   phase:
     "asking" | "waiting" | "withdrawing" | "keeping" | "reading" | "held" | "releasing" | "ended";
-  /** How many attempts may have reached a server. */
-  copies: number;
   readonly claim: SessionClaim;
   readonly call: Call;
   readonly resolve: (outcome: Outcome) => void;
@@ -44,7 +39,7 @@ export class Requests {
   /** The arrivals whose barriers have opened or broken, until their outcome has been read. */
   readonly unread = new Set<Request>();
   readonly #onChange: () => void;
-  readonly #termsOf: (lock: number) => MaxHoldTerms | undefined;
+  readonly #termsOf: (lock: number) => MaxHoldTerms;
   readonly #outbox = new Outbox<Request>();
   readonly #all = new Set<Request>();
   readonly #byNumber = new Map<number, Request>();
@@ -56,7 +51,7 @@ export class Requests {
   #ticks = 0;
   #lost = false;
 
-  constructor(onChange: () => void, termsOf: (lock: number) => MaxHoldTerms | undefined) {
+  constructor(onChange: () => void, termsOf: (lock: number) => MaxHoldTerms) {
     this.#termsOf = termsOf;
     this.#onChange = onChange;
   }
@@ -81,7 +76,7 @@ export class Requests {
   /** Errors are reported by ending the call. */
   add(claim: SessionClaim, call: Call): Promise<Outcome> {
     return new Promise((resolve) => {
-      const request: Request = { number: 0, phase: "asking", copies: 0, claim, call, resolve };
+      const request: Request = { number: 0, phase: "asking", claim, call, resolve };
       call.onEnd = () => this.#withdraw(request);
       this.#all.add(request);
       this.#outbox.put(request, firstOperation(claim, call));
@@ -118,12 +113,6 @@ export class Requests {
 
   onPassed(request: Request, result: BarrierResult): void {
     this.#withdraw(request, result);
-  }
-
-  /** Lets the participants go on without a session, because this one could not be opened. */
-  divertArrivals(): void {
-    for (const request of this.#all)
-      if (request.claim.kind === "arrive" && !request.number) this.#withdraw(request, "too old");
   }
 
   /** Ends the wait for old releases. Ticks are counted, so that a blocked event loop is harmless. */
@@ -169,8 +158,9 @@ export class Requests {
 
   #onResult(request: Request, operation: Operation, result: LockState, deadline: Deadline): void {
     const { call } = request;
-    if (isUnknown(result) && operation.op === "withdraw") return; // The session tries another server.
-    if (isUnknown(result) && hasValue(operation)) return this.#onTooOld(request, result);
+    // The client has checked the arguments of these operations.
+    if (result.error === "invalid" && (hasValue(operation) || operation.op === "withdraw"))
+      return call.end(unknownRequestError(result.message ?? result.error));
     // This releases the request too, because an earlier copy of it may have succeeded.
     if (result.error)
       return call.end(new RinglockError(result.error, result.message ?? result.error));
@@ -185,7 +175,7 @@ export class Requests {
         this.#listening.add(request);
         if (operation.op === "arrive") call.onLimit = () => this.#leaveBarrier(request);
         call.serverWorks();
-        return call.queued("session");
+        return call.queued();
       case "busy":
         this.#forget(request);
         call.end(
@@ -202,16 +192,6 @@ export class Requests {
       default:
         throw new ForeignResponse(200);
     }
-  }
-
-  #onTooOld(request: Request, { error }: LockState): void {
-    // The cluster may be new enough, so another server may have accepted an earlier attempt.
-    if (request.claim.kind !== "arrive" || request.copies === 1 || error === "unsupported")
-      return this.#withdraw(request, "too old");
-    const message =
-      "the arrival may have been counted, but this server is too old to go on with it; " +
-      "update all servers to version 0.11.0 or later";
-    request.call.end(new RinglockError("unavailable", message));
   }
 
   #leaveBarrier(request: Request): void {
@@ -241,7 +221,7 @@ export class Requests {
         if (lost) request.lost = true;
         return new Promise<boolean>((done) => this.#release(request, done));
       };
-      const terms = claim.maxHoldMs ? this.#termsOf(request.number) : undefined;
+      const terms = this.#termsOf(request.number);
       request.lock = new GrantedLock(BigInt(token), deadline, release, terms);
       if (claim.kind === "lock" && claim.notify) this.#listening.add(request);
       else this.#listening.delete(request);
@@ -301,14 +281,6 @@ export class Requests {
     this.#byNumber.delete(request.number);
     this.#all.delete(request);
   }
-}
-
-/**
- * Whether the cluster or the server is too old for the operation. A server of version 0.10.0 calls it
- * invalid, which the client's own checks rule out otherwise.
- */
-export function isUnknown({ error }: LockState): boolean {
-  return error === "unsupported" || error === "invalid";
 }
 
 function firstOperation(claim: SessionClaim, call: Call): Operation {

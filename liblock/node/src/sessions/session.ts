@@ -3,16 +3,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Call, CallContext } from "../call.js";
 import { monotonicMs, now } from "../clock.js";
 import { CHECK_INTERVAL_MS, Deadline, validMsOf } from "../deadline.js";
-import {
-  errorFrom,
-  ForeignResponse,
-  hasCode,
-  isFinal,
-  messageOf,
-  RinglockError,
-} from "../error.js";
+import { errorFrom, ForeignResponse, hasCode, isFinal } from "../error.js";
 import type { MaxHoldTerms } from "../max-hold.js";
-import { Round } from "../round.js";
 import type { Servers } from "../servers.js";
 import type { Server } from "../site.js";
 import {
@@ -26,16 +18,13 @@ import type { Workload } from "../workload.js";
 import { Connection, type SessionAddress } from "./connection.js";
 import { EventPoll } from "./event-poll.js";
 import { OutcomeReader } from "./outcome-reader.js";
-import { type Renewal, renewInThread } from "./renewal-thread.js";
-import { isUnknown, type Outcome, type Request, Requests, type SessionClaim } from "./requests.js";
+import { type Renewal, startRenewal } from "./renewal-thread.js";
+import { type Outcome, type Request, Requests, type SessionClaim } from "./requests.js";
 
 export interface SessionOptions {
-  leaseMs: number;
+  /** Without it, the cluster chooses the lease. */
+  leaseMs?: number;
   label: string;
-  /** The session is closed as soon as its only request ends. */
-  singleUse: boolean;
-  /** If this is given, a session that is not supported calls it instead of failing its calls. */
-  onUnsupported?: (error: unknown) => void;
 }
 
 interface Opened {
@@ -45,7 +34,7 @@ interface Opened {
   marginMs: number;
   poll: EventPoll;
   outcomes: OutcomeReader<Request>;
-  renewal?: Renewal;
+  renewal: Renewal;
 }
 
 /** Opens a session, sends its batches, and closes it. reference/http-sessions.md has the rules. */
@@ -53,7 +42,6 @@ export class Session {
   readonly #servers: Servers;
   readonly #workload: Workload;
   readonly #done: () => void;
-  readonly #opening: Round;
   readonly #options: SessionOptions;
   readonly #connection: Connection;
   readonly #requests = new Requests(
@@ -74,7 +62,6 @@ export class Session {
     this.#servers = servers;
     this.#workload = workload;
     this.#done = workload.add(() => this.#update());
-    this.#opening = new Round(servers);
     this.#options = options;
     this.#connection = new Connection(servers);
   }
@@ -88,8 +75,8 @@ export class Session {
     return this.#requests.add(claim, call);
   }
 
-  #termsOf(lock: number): MaxHoldTerms | undefined {
-    if (!this.#opened?.renewal) return undefined;
+  #termsOf(lock: number): MaxHoldTerms {
+    if (!this.#opened) throw new Error("a session has granted a lock before it was open");
     const { marginMs, renewal } = this.#opened;
     return { marginMs, guard: ({ cells }) => renewal.addLimit({ lock, cells, marginMs }) };
   }
@@ -117,8 +104,7 @@ export class Session {
   }
 
   #isWorthKeeping(): boolean {
-    if (!this.isUsable || !this.#opened || this.#options.singleUse) return false;
-    if (this.#workload.isClosing) return false;
+    if (!this.isUsable || !this.#opened || this.#workload.isClosing) return false;
     return monotonicMs() - this.#lastUsed < this.#opened.leaseMs / 3;
   }
 
@@ -170,13 +156,7 @@ export class Session {
     const body = JSON.stringify({ lease_ms: this.#options.leaseMs, label: this.#options.label });
     const request = { method: "POST", path: "/v1/sessions", body, timeoutMs };
     const since = now();
-    const reply = await this.#connection.send(server, request).catch((error) => {
-      if (!hasCode(error, "not_found")) throw error;
-      const message =
-        `${server} is too old for sessions (${messageOf(error)}); ` +
-        "update lockd-web to version 0.10.0 or later, or remove leaseMs";
-      throw new RinglockError("unsupported", message);
-    });
+    const reply = await this.#connection.send(server, request);
     const { id, secret, lease_ms, valid_ms } = reply;
     if (!id || !secret || !lease_ms || typeof valid_ms !== "number") throw new ForeignResponse(200);
     const address = {
@@ -195,10 +175,9 @@ export class Session {
     const onGone = (error: unknown) => this.#lose(error);
     const outcomes = new OutcomeReader<Request>(this.#servers, address, this.#requests, onGone);
     const marginMs = Math.max(0, lease_ms - valid_ms);
-    this.#opened = { address, deadline, leaseMs: lease_ms, marginMs, poll, outcomes };
     const onRenewal = (lastEvent: number) => poll.onRenewal(lastEvent);
-    const servers = this.#servers;
-    this.#opened.renewal = renewInThread({ servers, address, deadline, onRenewal });
+    const renewal = startRenewal({ servers: this.#servers, address, deadline, onRenewal });
+    this.#opened = { address, deadline, leaseMs: lease_ms, marginMs, poll, outcomes, renewal };
   }
 
   async #sendBatch(
@@ -207,59 +186,34 @@ export class Session {
     timeoutMs: number,
   ): Promise<void> {
     const batch = this.#requests.nextBatch();
-    const sent = this.#connection.send(server, {
+    const { results = [] } = await this.#connection.send(server, {
       method: "POST",
       path: `${address.path}/operations`,
       headers: address.headers,
       body: batch.body,
       timeoutMs,
     });
-    const { results = [] } = await sent.finally(() => {
-      if (this.#connection.hasDelivered) for (const [request] of batch.entries) request.copies++;
-    });
     const gone = results.find(({ error }) => error === "gone");
     if (gone) deadline.lose(errorFrom("gone", gone.message ?? "gone", gone.reason));
     this.#checkDeadline();
     this.#requests.onResults(batch, results, deadline);
-    if (batch.entries.some(([, { op }], i) => op === "withdraw" && isUnknown(results[i]))) {
-      const cause = new Error("it is too old to withdraw from a barrier; update it");
-      for (const call of this.#requests.calls("withdrawing"))
-        call.failed(server, cause, RETRY_INTERVAL_MS);
-      this.#servers.leave(server);
-      await pause(RETRY_INTERVAL_MS);
-    }
   }
 
   /** Returns the server for the next attempt. */
   #onFailure(server: Server, error: unknown, ms: number): Server {
-    const isOpen = this.#opened?.renewal !== undefined;
-    const lacksThread = this.#opened && !isOpen;
-    const next = lacksThread || hasCode(error, "gone") ? server : this.#servers.leave(server);
+    const next = hasCode(error, "gone") ? server : this.#servers.leave(server);
     this.#failing = true;
-    if (!isOpen) this.#opening.add(server, error);
-    const isHopeless = lacksThread || (!isOpen && this.#opening.isComplete);
-    const unsupported = isHopeless && this.#opening.find("unsupported");
-    if (unsupported) {
-      this.#onUnsupported(unsupported);
-    } else if (isOpen && hasCode(error, "gone")) {
+    if (this.#opened && hasCode(error, "gone")) {
       this.#lose(error);
       this.#state = "closed";
       this.#requests.dropReleases();
-    } else if (isFinal(error) && !hasCode(error, "not_found", "unsupported")) {
+    } else if (isFinal(error)) {
       for (const call of this.#requests.calls("asking", "withdrawing", "keeping")) call.end(error);
     } else {
-      // An old server or node does not know the session, but the next one may.
       for (const call of this.#requests.calls("asking", "withdrawing"))
         call.failed(server, error, ms);
     }
     return next;
-  }
-
-  #onUnsupported(error: unknown): void {
-    this.#requests.divertArrivals();
-    if (this.#options.onUnsupported) this.#options.onUnsupported(error);
-    else for (const call of this.#requests.calls("asking")) call.end(error);
-    this.#end();
   }
 
   #checkDeadline(): void {
@@ -281,7 +235,7 @@ export class Session {
     this.#state = "ended";
     this.#opened?.deadline.end();
     this.#requests.lose();
-    this.#opened?.renewal?.stop();
+    this.#opened?.renewal.stop();
     this.#opened?.poll.interrupt();
     this.#opened?.outcomes.close();
   }
@@ -294,10 +248,9 @@ export class Session {
     this.#end();
     this.#state = "closed";
     if (address) {
-      const options = { timeoutMs: MIN_ATTEMPT_TIMEOUT_MS, background: !this.#options.singleUse };
       // A lock remains only if its release was given up after a loss.
       const path = `${address.path}?lost=true`;
-      const request = { method: "DELETE", ...address, path, ...options };
+      const request = { method: "DELETE", ...address, path, timeoutMs: MIN_ATTEMPT_TIMEOUT_MS };
       await this.#connection.send(this.#servers.preferred, request).catch(() => undefined);
     }
     if (!this.#connection.busy) this.#connection.close();

@@ -3,22 +3,16 @@ import dns from "node:dns";
 import tls from "node:tls";
 import { isDeepStrictEqual } from "node:util";
 
-// Older versions of Node.js lack these functions.
-const authorities = tls as {
-  getCACertificates?(): string[];
-  setDefaultCACertificates?(certificates: string[]): void;
-};
-
 export interface ThreadDefaults {
-  dnsOrder?: ReturnType<typeof dns.getDefaultResultOrder>;
+  dnsOrder: ReturnType<typeof dns.getDefaultResultOrder>;
   certificates?: string[];
   rejectUnauthorized?: string;
 }
 
 export function readThreadDefaults(usesTls: boolean): ThreadDefaults {
   return {
-    dnsOrder: dns.getDefaultResultOrder?.(),
-    certificates: usesTls ? authorities.getCACertificates?.() : undefined,
+    dnsOrder: dns.getDefaultResultOrder(),
+    certificates: usesTls ? tls.getCACertificates() : undefined,
     rejectUnauthorized: process.env.NODE_TLS_REJECT_UNAUTHORIZED,
   };
 }
@@ -28,9 +22,9 @@ export function applyThreadDefaults({
   certificates,
   rejectUnauthorized,
 }: ThreadDefaults): void {
-  if (dnsOrder) dns.setDefaultResultOrder(dnsOrder);
+  dns.setDefaultResultOrder(dnsOrder);
   // The initial list omits OpenSSL's own store, so an unchanged list must not replace that store.
-  if (certificates && !isDeepStrictEqual(certificates, authorities.getCACertificates?.()))
-    authorities.setDefaultCACertificates?.(certificates);
+  if (certificates && !isDeepStrictEqual(certificates, tls.getCACertificates()))
+    tls.setDefaultCACertificates(certificates);
   process.env.NODE_TLS_REJECT_UNAUTHORIZED = rejectUnauthorized ?? "1";
 }

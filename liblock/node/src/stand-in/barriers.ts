@@ -30,7 +30,7 @@ export class Barriers {
       }
       this.#waiting.set(key, all);
       call.onEnd = (error) => this.#leave(key, participant, error);
-      call.queued("session");
+      call.queued();
     });
   }
 

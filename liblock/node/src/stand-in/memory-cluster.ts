@@ -19,7 +19,6 @@ const MAX_BACKLOG = 1024;
 
 /** Connects one client to the tables of a stand-in. */
 export class MemoryCluster implements Cluster {
-  readonly usesStreams = false;
   readonly #table: LockTable;
   readonly #barriers: Barriers;
   readonly #workload: Workload;
@@ -31,8 +30,6 @@ export class MemoryCluster implements Cluster {
     this.#workload = workload;
     this.#label = label;
   }
-
-  checkTls(): void {}
 
   acquire(claim: Claim, call: Call): Promise<GrantedLock> {
     return keepAlive((resolve, reject) => {
@@ -54,7 +51,7 @@ export class MemoryCluster implements Cluster {
       };
       if (!this.#table.add(entry, call.onlyTries || claim.kind === "once"))
         throw new RinglockError("busy", "the lock is not free; wait for it, or try again later");
-      if (!lock) call.queued("session");
+      if (!lock) call.queued();
     });
   }
 

@@ -1,6 +1,6 @@
 import { Client } from "../client.js";
 import { CLUSTER, type InternalOptions } from "../cluster.js";
-import type { ClientOptions } from "../options.js";
+import { type ClientOptions, refuseRemovedOptions } from "../options.js";
 import { labelFrom } from "../sessions/sessions.js";
 import { Barriers } from "./barriers.js";
 import { LockTable } from "./lock-table.js";
@@ -15,7 +15,9 @@ export class StandIn {
   readonly #barriers = new Barriers();
 
   /** Returns a new client, which contends with the others. Only `lockspace` and `label` apply. */
-  client({ lockspace, label }: ClientOptions = {}): Client {
+  client(given: ClientOptions = {}): Client {
+    refuseRemovedOptions(given);
+    const { lockspace, label } = given;
     const options: InternalOptions = {
       ...NO_SERVERS,
       lockspace,

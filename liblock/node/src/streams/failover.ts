@@ -6,9 +6,6 @@ import type { Pool } from "../pool.js";
 import type { Server } from "../site.js";
 import { attemptTimeoutMs, RETRY_INTERVAL_MS } from "../timing.js";
 
-/** Asks for heartbeats during a wait, so that a proxy does not take the server for dead. */
-export const HEARTBEATS = { "Ringlock-Heartbeats": "1" };
-
 /** Tries one server after another, until one succeeds or refuses, or the call gives up. */
 export async function withFailover<T>(
   pool: Pool,

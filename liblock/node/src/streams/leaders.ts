@@ -6,7 +6,7 @@ import type { Pool } from "../pool.js";
 import type { Server } from "../site.js";
 import { REQUEST_TIMEOUT_MS } from "../timing.js";
 import { withFailover } from "./failover.js";
-import type { StreamPool } from "./stream-pool.js";
+import type { Workload } from "../workload.js";
 
 // A watch is opened again after this time, so that a frozen server is noticed.
 const WATCH_PERIOD_MS = 5000;
@@ -30,7 +30,8 @@ export async function askForLeader(
 
 /** Yields the line for the present leader, and one for each change. */
 export async function* watchLeader(
-  pool: StreamPool,
+  pool: Pool,
+  workload: Workload,
   query: string,
   newCall: () => Call,
   signal?: AbortSignal,
@@ -53,7 +54,7 @@ export async function* watchLeader(
   // A stream that breaks is opened again, and a lasting error shows then.
   const next = async () => (await stream?.replies.next().catch(() => undefined))?.value;
   const unsubscribe = signal && onAbort(signal, () => stream?.close());
-  const done = pool.workload.add(() => {
+  const done = workload.add(() => {
     stream?.close();
     done();
   });
