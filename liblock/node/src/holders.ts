@@ -2,7 +2,7 @@ import type { Call } from "./call.js";
 import { ForeignResponse } from "./error.js";
 import type { Pool } from "./pool.js";
 import type { Holder } from "./results.js";
-import { withFailover } from "./streams/failover.js";
+import { withFailover } from "./failover.js";
 import { REQUEST_TIMEOUT_MS } from "./timing.js";
 
 /** Asks for the holders of a lock. */

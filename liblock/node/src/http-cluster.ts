@@ -9,8 +9,8 @@ import { Pool } from "./pool.js";
 import type { BarrierResult, Holder, Leader } from "./results.js";
 import { Sessions } from "./sessions/sessions.js";
 import type { Server } from "./site.js";
-import { withFailover } from "./streams/failover.js";
-import { askForLeader, queryOf, watchLeader } from "./streams/leaders.js";
+import { withFailover } from "./failover.js";
+import { askForLeader, queryOf, watchLeader } from "./leaders.js";
 import type { Workload } from "./workload.js";
 
 /** Passes each call to the session, or sends it as a single request. */

@@ -1,12 +1,12 @@
-import { onAbort } from "../abort.js";
-import type { Call } from "../call.js";
-import { ForeignResponse } from "../error.js";
-import type { Exchange, Reply } from "../exchange.js";
-import type { Pool } from "../pool.js";
-import type { Server } from "../site.js";
-import { REQUEST_TIMEOUT_MS } from "../timing.js";
+import { onAbort } from "./abort.js";
+import type { Call } from "./call.js";
+import { ForeignResponse } from "./error.js";
+import type { Exchange, Reply } from "./exchange.js";
+import type { Pool } from "./pool.js";
+import type { Server } from "./site.js";
+import { REQUEST_TIMEOUT_MS } from "./timing.js";
 import { withFailover } from "./failover.js";
-import type { Workload } from "../workload.js";
+import type { Workload } from "./workload.js";
 
 // A watch is opened again after this time, so that a frozen server is noticed.
 const WATCH_PERIOD_MS = 5000;

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Call } from "../call.js";
-import { monotonicMs } from "../clock.js";
-import { isFinal } from "../error.js";
-import type { Pool } from "../pool.js";
-import type { Server } from "../site.js";
-import { attemptTimeoutMs, RETRY_INTERVAL_MS } from "../timing.js";
+import type { Call } from "./call.js";
+import { monotonicMs } from "./clock.js";
+import { isFinal } from "./error.js";
+import type { Pool } from "./pool.js";
+import type { Server } from "./site.js";
+import { attemptTimeoutMs, RETRY_INTERVAL_MS } from "./timing.js";
 
 /** Tries one server after another, until one succeeds or refuses, or the call gives up. */
 export async function withFailover<T>(
