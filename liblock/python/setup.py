@@ -58,8 +58,8 @@ class BuildWithoutLibrary(build_py):  # type: ignore
     def run(self) -> None:
         super().run()
         Path(self.build_lib, "ringlock", "liblock.so.0").unlink(missing_ok=True)  # An earlier build may have left it.
-        print("This wheel has no liblock, so it needs HTTP or the package liblock0. To include the library on Debian, run "
-              "`apt install cmake make g++ libexpected-dev`, and build in a checkout of Ringlock.", file=sys.stderr)
+        print("This wheel has no liblock, so it needs HTTP or the package liblock0. To include the library, install "
+              "GCC 16 and CMake 4.4, and build in a checkout of Ringlock.", file=sys.stderr)
 
 
 # The licence is set here, because old and new versions of setuptools disagree about its form in pyproject.toml.

@@ -20,8 +20,8 @@ def test_a_message_is_still_a_pair(other):
         assert group.quorate and message.quorate and not message.transitional
     assert message == (b"a", 1) and hash(message) == hash((b"a", 1)) and repr(message) == "Message(data=b'a', node=1)"
     assert Message.__match_args__ == ("data", "node") and not group.quorate
-    # Earlier versions write and read exactly these bytes.
-    assert pickle.dumps(message, 3) == b"\x80\x03cringlock.groups\nMessage\nq\x00C\x01aq\x01K\x01\x86q\x02\x81q\x03."
+    stored = pickle.loads(b"\x80\x03cringlock.groups\nMessage\nq\x00C\x01aq\x01K\x01\x86q\x02\x81q\x03.")  # From 0.11.0.
+    assert stored == message and stored.quorate and not stored.transitional
 
 
 def test_one_process_is_in_a_group_twice(other):
@@ -112,8 +112,8 @@ def test_a_hung_daemon_and_unsent_messages_are_reported(ringlock_daemon, other):
             job.result()
 
 
-def test_an_old_daemon_serves_groups_and_refuses_members(start_cluster):
-    old = h.released("c52185b")
+def test_the_released_daemon_serves_groups_and_members(start_cluster):
+    old = h.released(h.LAST_RELEASE)
 
     class OldCluster(h.Cluster):
         def version(self, node):
@@ -123,8 +123,6 @@ def test_an_old_daemon_serves_groups_and_refuses_members(start_cluster):
         me = ringlock.Member(1, os.getpid(), "me")
         group.send(b"a")
         assert receive_until(group, Message) == [((me,), (me,), ()), (b"a", 1)] and group.quorate
-        with pytest.raises(ringlock.LockError, match="already in the group"), client.group("g"):
-            pass
-        with pytest.raises(ringlock.LockError, match="too old"), client.member("g"):
-            pass
+        with client.member("other") as member:
+            assert isinstance(member.receive(h.DEADLINE), ringlock.MemberView)
         group.send(b"last")

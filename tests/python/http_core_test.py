@@ -40,7 +40,7 @@ class Scene:
 
     def answer(self, method, outcome, now=None, route=""):
         exchange = self.open(method, route)[0]
-        exchange.outcome, exchange.times_sent = outcome, 1
+        exchange.outcome = outcome
         self.advance(now)
         return exchange
 
@@ -216,20 +216,15 @@ def test_a_batch_with_a_campaign_or_an_arrival_has_at_most_32_operations(scene):
     assert sizes == [1, 40, 32, 29]
 
 
-@pytest.mark.parametrize("code", ["invalid", "unsupported"])
-def test_a_refused_candidate_releases_its_number_and_then_opens_a_session_of_its_own(scene, code):
+@pytest.mark.parametrize("op", ["campaign", "arrive"])
+def test_an_operation_that_the_server_does_not_know_is_released_and_fails_with_the_remedy(scene, op):
     scene.hold()
-    call = scene.start("e", value="me too", wait=0)
-    assert scene.operations() == [{"op": "campaign", "lock": 2, "name": "e", "lockspace": "default", "try": True,
-                                   "value": "me too"}]
-    scene.refuse(code)
-    assert scene.operations() == [{"op": "release", "lock": 2}] and len(scene.open("POST")) == 1
+    call = scene.start("e", value="me too") if op == "campaign" else scene.arrive()
+    assert [one["op"] for one in scene.operations()] == [op]
+    scene.refuse("invalid")
+    assert scene.operations() == [{"op": "release", "lock": 2}]
     scene.results("released")
-    scene.advance()
-    assert scene.answer("POST", OPENED).body == {"label": "me too"}
-    assert scene.operations() == [{"op": "lock", "lock": 1, "name": "e", "lockspace": "default", "try": True}]
-    scene.results("granted")
-    assert call.result.value == {"e": 9}
+    assert call.result.value.code == "unsupported" and "update lockd-web" in call.result.value.message
 
 
 def test_outcomes_are_read_one_at_a_time_at_any_server_and_released_afterwards(scene):
@@ -248,12 +243,11 @@ def test_outcomes_are_read_one_at_a_time_at_any_server_and_released_afterwards(s
 
 
 @pytest.mark.parametrize("is_too_late", [False, True])
-def test_a_wait_ends_with_a_withdrawal_that_passes_older_servers(scene, is_too_late):
+def test_a_wait_ends_with_a_withdrawal(scene, is_too_late):
     scene.hold()
     call = scene.arrive(wait=0)
     scene.results("waiting")
-    scene.refuse("invalid")
-    assert scene.operations() == [{"op": "withdraw", "lock": 2}] and scene.open("POST")[0].server.address == "b"
+    assert scene.operations() == [{"op": "withdraw", "lock": 2}]
     scene.results("granted" if is_too_late else "released")
     if is_too_late:
         scene.answer("GET", PASSED, route="/barriers/2")
@@ -278,21 +272,6 @@ def test_an_arrival_is_not_repeated_in_another_session(scene):
     assert "may have been counted" in sent.result.value.message
     scene.advance(1)
     assert not unsent.result.is_settled and "/v1/sessions" in [one.path for one in scene.open("POST")]
-
-
-def test_an_arrival_is_unsupported_only_if_each_server_has_refused_its_first_attempt(scene):
-    scene.hold()
-    call = scene.arrive()
-    scene.refuse("invalid")
-    scene.results("released")
-    assert scene.open("POST")[0].server.address == "b"
-    scene.refuse("unsupported")
-    assert call.result.value.code == "unsupported"
-    scene.results("released")
-    call = scene.arrive()
-    scene.answer("POST", silence())
-    scene.refuse("invalid")
-    assert "may have been counted" in call.result.value.message and scene.operations() == [{"op": "release", "lock": 4}]
 
 
 def test_the_exit_of_the_process_releases_a_waiting_arrival(scene):

@@ -26,7 +26,7 @@ def connect(*webs, **options):
 def test_the_lease_is_15_seconds_or_the_limit(limit, expected, released, start_cluster, start_web, tmp_path):
     cluster = start_cluster(0, {"timing": {"lease_ms": 4000, "lease_max_ms": limit * 1000}})
     if released:
-        cluster.versions[1] = h.released("734578d")
+        cluster.versions[1] = h.released(h.LAST_RELEASE)
     cluster.found([1])
     web = start_web(cluster, build=released_server(tmp_path) if released else h.BUILD)
     with connect(web) as client, client.lock("a"), client.elect("e", value="me"):

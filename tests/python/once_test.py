@@ -81,18 +81,15 @@ def test_the_hold_outlives_its_process_and_node_but_not_a_cold_start(cluster):
         assert [*pool.map(attempt, [1, 2, 3])].count("ran") == 1
 
 
-def test_an_old_daemon_refuses_the_job_and_still_serves_locks(start_cluster):
-    old = h.released("7cd6cbb")
+def test_the_released_daemon_runs_a_job_once(start_cluster):
+    old = h.released(h.LAST_RELEASE)
 
     class OldCluster(h.Cluster):
         def version(self, node):
             return old
 
     with ringlock.Client(start_cluster(1, kind=OldCluster).socket(1)) as client:
-        with pytest.raises(ringlock.LockError, match="does not support minimum holds"):
-            client.once("job")(pytest.fail)()
-        with client.lock("job", timeout=0):
-            assert client.lock("job").locked()
+        assert [client.once("job", HOUR)(lambda: "ran")() for _ in range(2)] == ["ran", None]
 
 
 def test_lockctl_returns_at_once(other):

@@ -46,11 +46,11 @@ def site():
         yield site
 
 
-@pytest.fixture(params=["node", "agent", "old daemon"])
+@pytest.fixture(params=["node", "agent", "released daemon"])
 def socket(request, site, monkeypatch):
-    if request.param != "old daemon":
+    if request.param != "released daemon":
         return site.socket(1) if request.param == "node" else site.outside
-    monkeypatch.setenv("RINGLOCK_LOCKD", h.released_file("c52185b", "lockd"))
+    monkeypatch.setenv("RINGLOCK_LOCKD", h.released_file(h.LAST_RELEASE, "lockd"))
     return request.getfixturevalue("other")._session.socket.decode()
 
 
@@ -233,9 +233,9 @@ def test_a_program_can_end_at_once(site):
     check_endings(site, site.outside, "agent", contextlib.nullcontext(), ENDINGS)
 
 
-def test_a_program_can_end_at_once_beside_old_daemons(start_cluster):
+def test_a_program_can_end_at_once_beside_released_daemons(start_cluster):
     cluster = start_cluster(settings={"timing": {"lease_ms": LONG}})
-    cluster.versions.update(dict.fromkeys((1, 2), h.released("c52185b")))
+    cluster.versions.update(dict.fromkeys((1, 2), h.released(h.LAST_RELEASE)))
     cluster.found((1, 2))
     check_endings(cluster, cluster.socket(1), "old", paused(cluster), ENDINGS)
 

@@ -102,13 +102,11 @@ def test_a_bad_range_is_refused(create):
             create("disk", range=bounds)
 
 
-def test_an_old_daemon_refuses_a_range(monkeypatch, request):
-    monkeypatch.setenv("RINGLOCK_LOCKD", h.released_file("c52185b", "lockd"))
+def test_the_released_daemon_grants_a_range(monkeypatch, request):
+    monkeypatch.setenv("RINGLOCK_LOCKD", h.released_file(h.LAST_RELEASE, "lockd"))
     other = request.getfixturevalue("other")
-    with pytest.raises(ringlock.LockError, match="range"):
-        ringlock.lock("disk", range=(0, 10)).acquire()
-    with ringlock.lock("disk", range=(0, None)):
-        assert [info.range for info in other.lock("disk").holders()] == [None]
+    with ringlock.lock("disk", range=(0, 10)):
+        assert [info.range for info in other.lock("disk").holders()] == [(0, 10)]
 
 
 @pytest.mark.timed

@@ -9,7 +9,6 @@ network splits.
 The functions of this module are the methods of a default Client, which connects when it is first used: to the local lockd,
 or to RINGLOCK_URL on a machine that has none."""
 
-from . import client, library, locks
 from .arguments import Timeout
 from .barriers import Barrier, Participant
 from .client import Client, default_client as _client
@@ -51,9 +50,3 @@ once = _client.once
 repair = _client.repair
 rlock = _client.rlock
 semaphore = _client.semaphore
-
-# Tracebacks and editors showed these classes in other modules before version 0.9.0, so programs may import them from there.
-vars(library).update({error.__name__: error for error in (BrokenError, BusyError, DeadlockError, LockError, LockTimeoutError,
-                                                          LostError, UnavailableError)})
-vars(locks).update(LossEvent=LossEvent, RLock=RLock)
-vars(client).update(Participant=Participant)

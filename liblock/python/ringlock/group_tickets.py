@@ -24,9 +24,6 @@ class GroupTicket(Ticket):
             return LockError(library.FORKED)
         if status == library.CANCELLED:
             return reworded(status, f"the group {self.group!r} was closed; join it again")
-        if status == library.IN_USE:
-            return reworded(status, f"a process with this id is already in the group {self.group!r} on this node; share one "
-                                    "Group object, or upgrade the cluster to format 12")
         advice = self.advice()
         return reworded(status, advice) if advice else super().error(status)
 

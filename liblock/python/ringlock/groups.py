@@ -55,12 +55,8 @@ def _view_of(data: bytes) -> View:
 
 
 def _message_of(item: library.Item) -> Message:
-    """Sets only unusual marks, so that older versions of the package can unpickle an ordinary message."""
     message = Message(item.data, item.node)
-    if item.flags & library.IS_TRANSITIONAL:
-        message.transitional = True
-    if not item.flags & library.IS_QUORATE:
-        message.quorate = False
+    message.transitional, message.quorate = bool(item.flags & library.IS_TRANSITIONAL), bool(item.flags & library.IS_QUORATE)
     return message
 
 

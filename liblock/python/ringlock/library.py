@@ -93,10 +93,10 @@ _FUNCTIONS: dict[str, tuple[object, tuple[object, ...]]] = {
     "lock_ticket_obstacle": (c_int, (_TICKET,)),
     "lock_ticket_advice": (c_size_t, (_TICKET, *_BYTES)),
     "lock_ticket_end": (c_int, (_TICKET,)),
+    "lock_ticket_abort": (c_int, (_TICKET,)),
     "lock_ticket_release_sent": (c_int, (_TICKET,)),
     "lock_ticket_free": (None, (_TICKET,)),
     "lock_ticket_connect": (c_int, (_TICKET, _TICKET, POINTER(Options))),
-    # A library without this function would ignore Options.lease_ms and Request.range, so the import must fail with it.
     "lock_ticket_lease_ms": (c_uint64, (_TICKET,)),
     "lock_ticket_close": (None, (_TICKET,)),
     "lock_ticket_stopped": (None, (_TICKET,)),
@@ -151,12 +151,8 @@ def _load() -> ctypes.CDLL:
         for name, (result, arguments) in _FUNCTIONS.items():
             function = getattr(library, name)
             function.restype, function.argtypes = result, arguments
-        # Version 0.10.0 lacks this function, and releases the lock normally.
-        abort = getattr(library, "lock_ticket_abort", library.lock_ticket_end)
-        abort.restype, abort.argtypes = c_int, (_TICKET,)
-        setattr(library, "lock_ticket_abort", abort)
     except (OSError, AttributeError) as error:
-        advice = "Install the package liblock0 in version 0.10.0 or later, or set RINGLOCK_LIBRARY to the path of the library."
+        advice = "Install the package liblock0 in version 0.11.0 or later, or set RINGLOCK_LIBRARY to the path of the library."
         if os.environ.get("RINGLOCK_LIBRARY"):
             raise ImportError(f"{error}. {advice}") from None
         return typing.cast(ctypes.CDLL, Missing(

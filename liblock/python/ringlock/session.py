@@ -44,9 +44,8 @@ class Session:
             _sessions[self.client] = weakref.ref(self, functools.partial(_sessions.pop, self.client))
 
     def __reduce__(self) -> tuple[object, ...]:
-        # An older package can load a session without a lease, and refuses one with a lease.
-        lease = (self.lease_ms,) if self.lease_ms else ()
-        return Session, (self.socket, self.label, self.rights, *lease), {"closed": self.closed, "accepts_less": self.accepts_less}
+        state = {"closed": self.closed, "accepts_less": self.accepts_less}
+        return Session, (self.socket, self.label, self.rights, self.lease_ms), state
 
     def granted_lease_ms(self) -> int:
         return int(liblock.lock_ticket_lease_ms(self._connection.number))

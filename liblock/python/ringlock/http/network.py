@@ -115,7 +115,6 @@ class Network(Transport):
 
     def _converse(self, transfer: _Transfer, connection: Connection, response: Response) -> Progress[Reply]:
         exchange = transfer.exchange
-        exchange.times_sent += 1
         yield from connection.send(self._encode(exchange, connection.server))
         while not response.is_complete:
             response.feed((yield from connection.receive()))

@@ -33,10 +33,10 @@ class Request:
     owner: int = 0
     waiter: int = 0
 
-    def operation(self, index: int, is_try: bool, is_campaign: bool) -> Reply:
+    def operation(self, index: int, is_try: bool) -> Reply:
         options = {"mode": self.shared and "shared", "slots": self.slots, "once": self.at_least > 0,
-                   "try": is_try and not self.at_least, "value": is_campaign and self.value}
-        return {"op": "campaign" if is_campaign else "lock", "name": self.names[index], "lockspace": self.lockspace,
+                   "try": is_try and not self.at_least, "value": self.value}
+        return {"op": "lock" if self.value is None else "campaign", "name": self.names[index], "lockspace": self.lockspace,
                 **{key: value for key, value in options.items() if value}}
 
 
@@ -55,7 +55,6 @@ class Acquisition(Call):
         self._claims: list[Claim] = []
         self._until = now + (request.wait or (request.answer_timeout if request.at_least else 0))
         self._not_before, self._patience, self._patience_ends = now, _PATIENCE_MIN, math.inf
-        self._is_campaign = request.value is not None  # Otherwise a candidate needs a session of its own.
         self._is_ending = False
         self._failure: Failure | None = None
         self._report_by = math.inf
@@ -116,12 +115,10 @@ class Acquisition(Call):
             if now < self._not_before:
                 self.due = self._not_before
                 return
-            self._session = self._machine.session_for(None if self._is_campaign else request.value, now)
+            self._session = self._machine.session(now)
             self._claim_next(now)
         claim = self._claims[-1]
-        if claim.failure and claim.failure.is_lack_of_support and self._is_campaign:
-            self._fall_back(claim, now)
-        elif claim.failure and claim.failure.code != "gone":
+        if claim.failure and claim.failure.code != "gone":
             self._handle_refusal(claim.failure, now)
         elif not self._session.lease.left(now):
             self._handle_end_of_session(claim, now)
@@ -143,17 +140,8 @@ class Acquisition(Call):
         self._patience_ends = now + self._patience if self._claims else math.inf
         # The first request of a limited wait is never a try, however long this thread was delayed.
         is_try = not self.request.wait or (bool(self._claims) and now >= self._until)
-        self._claims.append(claim := Claim(self, self.request.operation(len(self._claims), is_try, self._is_campaign)))
+        self._claims.append(claim := Claim(self, self.request.operation(len(self._claims), is_try)))
         self._session.submit(claim, claim.operation)
-
-    def _fall_back(self, claim: Claim, now: float) -> None:
-        """An earlier attempt may have been granted at another server, and would be in the way until it is released."""
-        self._release_all(now)
-        if claim.is_removed:
-            self._is_campaign = False
-            self._start_again(now, now)
-        elif claim.outage.failures:
-            self._check_outage(claim, now)
 
     def _handle_refusal(self, failure: Failure, now: float) -> None:
         if failure.code == "retry" and now + RETRY_INTERVAL < self._until:

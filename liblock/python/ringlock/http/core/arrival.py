@@ -14,10 +14,6 @@ from .session import Session
 if typing.TYPE_CHECKING:
     from .machine import Machine
 
-_WITHDRAWAL_ROUNDS = 3  # Older servers refuse a withdrawal, so it goes around the list this many times.
-_TOO_OLD = ("barriers over HTTP need cluster format 13 and version 0.11.0 or later; update lockd-web and lockd on all nodes, "
-            "and see `lockctl format`")
-
 
 class Arrival(Call):
     """`result` receives an Outcome. If the call ends earlier, it still withdraws, so that the barrier does not break."""
@@ -29,7 +25,6 @@ class Arrival(Call):
         self._session: Session
         self._claim: Claim | None = None
         self._is_reading = self._is_exiting = False
-        self._refusals = 0
 
     def advance(self, now: float) -> None:
         self.due = math.inf
@@ -37,8 +32,6 @@ class Arrival(Call):
             self._arrive(now)
         elif claim.outcome:
             self._leave(claim.outcome, now)
-        elif claim.failure and claim.failure.is_lack_of_support:
-            self._handle_old_server(claim, now)
         elif claim.failure and claim.failure.code != "gone":
             self._leave(claim.failure, now)
         elif claim.is_confirmed:
@@ -78,7 +71,7 @@ class Arrival(Call):
         elif self._is_exiting:
             self.finish(Failure("closed", "the process is exiting"))
         else:
-            self._session = self._machine.session_for(None, now)
+            self._session = self._machine.session(now)
             self._claim = Claim(self, {"op": "arrive", **self._fields})
             self._session.submit(self._claim, self._claim.operation)
 
@@ -97,19 +90,6 @@ class Arrival(Call):
             self.due = max(self._until, self._step_began + self._answer_timeout)
             if now >= self.due:
                 self._leave(_in_doubt(claim.outage.describe()), now)
-
-    def _handle_old_server(self, claim: Claim, now: float) -> None:
-        servers = self._machine.servers
-        self._refusals += 1
-        servers.leave(self._session.last_server, now)
-        if claim.is_withdrawing and self._refusals < _WITHDRAWAL_ROUNDS * len(servers.all):
-            self._withdraw(claim, now)
-        elif claim.is_withdrawing or claim.times_sent > 1:
-            self._leave(_in_doubt(unavailable(_TOO_OLD)), now)
-        elif self._refusals < len(servers.all):
-            self._start_again(now, now)
-        else:
-            self._leave(Failure("unsupported", _TOO_OLD), now)
 
     def _handle_end_of_session(self, claim: Claim, now: float) -> None:
         failure = unavailable("the session has expired or was revoked")

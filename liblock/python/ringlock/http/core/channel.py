@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from .exchanges import Exchange
-from .failures import Failure, Reply, too_old, unavailable
+from .failures import Failure, Reply, unavailable, unknown_request
 from .lease import Lease
 from .servers import Server, Servers
 
@@ -29,6 +29,6 @@ class Channel:
             if failure.code == "gone":
                 self.lease.end(now, failure)
             elif failure.code == "not_found":
-                refusal = too_old("sessions", "0.10.0")
+                refusal = unknown_request(failure.message)
                 raise unavailable(refusal.message) if self.id else refusal
             raise

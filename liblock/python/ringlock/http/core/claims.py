@@ -7,7 +7,7 @@ import typing
 
 from .exchanges import Call
 from .failover import Outage
-from .failures import Failure, Reply, failure_in, field, foreign, token_of, unavailable
+from .failures import Failure, Reply, failure_in, field, foreign, token_of, unavailable, unknown_request
 
 _BATCH_OPERATIONS_MAX, _BATCH_WITH_VALUES_MAX = 64, 32
 _BATCH_BYTES_MAX = 32_000  # This leaves room for the fields around the operations.
@@ -26,7 +26,6 @@ class Claim:
         self.call = call
         self.operation = operation  # This is the latest operation that the call has asked for.
         self.number = 0  # It stays 0 until the claim may have been sent.
-        self.times_sent = 0
         self.outage = Outage()
         self.released_at = 0.0
         self.token = 0
@@ -150,5 +149,7 @@ class Claims:
         elif result.state in ("busy", "retry"):
             claim.failure = Failure(result.state, "the lock is already held")
             self.remove(claim)
+        elif result.failure and result.failure.code == "invalid" and ("value" in claim.operation or claim.is_withdrawing):
+            claim.failure = unknown_request(result.failure.message)  # The client has checked the arguments.
         else:
             claim.failure = result.failure or unavailable(f"the server has reported the request as {result.state!r}; try again")

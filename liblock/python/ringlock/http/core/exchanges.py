@@ -24,7 +24,6 @@ class Exchange:
     secret: str = ""
     needs_new_connection: bool = False
     lines: list[Reply] | None = None  # With a list here, the transport appends each line of the response when it arrives.
-    times_sent: int = 0  # The transport sends a request again if an idle connection turns out to be closed.
     is_cancelled: bool = False
     outcome: Reply | Failure | None = None
 

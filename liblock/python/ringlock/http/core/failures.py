@@ -30,11 +30,6 @@ class Failure(Exception):
         """Whether all servers would refuse the request. They can differ in their version and their callers."""
         return self.code in ("invalid", "denied", "method_not_allowed", "conflict", "broken", "too_large")
 
-    @property
-    def is_lack_of_support(self) -> bool:
-        """Whether this result of a valid operation means that the server or the cluster is too old for it."""
-        return self.code in ("invalid", "unsupported")
-
 
 def unavailable(message: str) -> Failure:
     return Failure("unavailable", message)
@@ -48,8 +43,10 @@ def foreign() -> Failure:
     return unavailable("the response did not come from the lock API; check the URL")
 
 
-def too_old(feature: str, version: str) -> Failure:
-    return Failure("unsupported", f"the server is too old for {feature}; update lockd-web and lockd to {version} or later")
+def unknown_request(cause: str) -> Failure:
+    """Explains a refusal that a server of version 0.11.0 or later gives only at a wrong URL."""
+    return Failure("unsupported", f"the server does not know the request ({cause}); check the URL, or update lockd-web if it is "
+                                  "older than version 0.11.0")
 
 
 def field(reply: object, key: str, kind: type[Value], default: Value | None = None) -> Value:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 import math
 import typing
 
@@ -29,7 +28,7 @@ class Machine:
         self.sessions: list[Session] = []
         self.granted_lease = 0.0  # It is 0 until a session has been opened.
         self.due = math.inf
-        self._shared: Session | None = None
+        self._current: Session | None = None
         self._calls: dict[Call, None] = {}
         self._is_closed = False
         self._drains: list[Promise] = []
@@ -65,22 +64,19 @@ class Machine:
     def abandon(self, failure: Failure, now: float) -> None:
         """Gives up everything after an unexpected exception. The sessions expire in the cluster."""
         sessions, calls = self.sessions, self._calls
-        self.sessions, self._calls, self._shared, self.due = [], {}, None, math.inf
+        self.sessions, self._calls, self._current, self.due = [], {}, None, math.inf
         self.outbox.clear()
         for session in sessions:
             session.lease.end(now, failure)
         for call in calls:
             call.finish(failure)
 
-    def session_for(self, label: str | None, now: float) -> Session:
-        """Returns the shared session, or a new one with this label, which is a leader's value before cluster format 13."""
-        if label is None and self._shared and self._shared.lease.left(now):
-            return self._shared
-        session = Session(Channel(self.servers, self.outbox), dataclasses.replace(self._terms, label=label or self._terms.label))
-        self.sessions.append(session)
-        if label is None:
-            self._shared = session
-        return session
+    def session(self, now: float) -> Session:
+        """Returns the session for new requests, and replaces it if it has ended."""
+        if not (self._current and self._current.lease.left(now)):
+            self._current = Session(Channel(self.servers, self.outbox), self._terms)
+            self.sessions.append(self._current)
+        return self._current
 
     def pending_releases(self) -> list[Claim]:
         return [claim for session in self.sessions for claim in session.claims.unanswered if claim.is_releasing]
@@ -94,7 +90,7 @@ class Machine:
                 call.advance(now)
         self._calls = {call: None for call in self._calls if not call.is_finished}
         for session in self.sessions:
-            session.lingers = session is self._shared and not self._drains
+            session.lingers = session is self._current and not self._drains
         dues = [session.transmit(now) for session in self.sessions]
         self.sessions = [session for session in self.sessions if not session.is_finished]
         self.due = min([math.inf, *dues, *(call.due for call in self._calls)])

@@ -8,7 +8,7 @@ from .channel import Channel
 from .claims import Claim, Outcome
 from .exchanges import Exchange
 from .failover import Attempts, Outage
-from .failures import Failure, Reply, field, foreign, too_old
+from .failures import Failure, Reply, field, foreign
 
 
 def _outcome_in(reply: Reply) -> Outcome:
@@ -64,5 +64,5 @@ class Outcomes:
             self._channel.lease.end(now, failure)
         self._attempts.failed(exchange, failure, now)
         for claim in self._queue:
-            claim.outage.add(exchange.server, too_old("barriers", "0.11.0") if failure.code == "not_found" else failure)
+            claim.outage.add(exchange.server, failure)
             claim.call.wake()

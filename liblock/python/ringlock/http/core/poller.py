@@ -9,7 +9,7 @@ from .exchanges import Exchange
 from .failover import RETRY_INTERVAL, attempt_timeout
 from .failures import Failure, field, token_of
 
-_TIMEOUT = 25.0  # A server answers within 10 s, or within 20 s if it is older.
+_TIMEOUT = 25.0  # A server answers within 10 s.
 _EVENT_ALLOWANCE = 0.25  # An event that a renewal has announced may take this long to arrive.
 
 

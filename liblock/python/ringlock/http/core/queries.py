@@ -9,7 +9,7 @@ import typing
 from .claims import Claim
 from .exchanges import Call, Exchange, Promise
 from .failover import RETRY_INTERVAL, Attempts, Outage
-from .failures import Failure, Reply, field, foreign, token_of, too_old, unavailable
+from .failures import Failure, Reply, field, foreign, token_of, unavailable, unknown_request
 from .session import OPEN, Session
 
 if typing.TYPE_CHECKING:
@@ -57,7 +57,7 @@ class Connecting(Call):
     def advance(self, now: float) -> None:
         self.due = now + RETRY_INTERVAL
         if self._session is None:
-            self._session = self._machine.session_for(None, now)
+            self._session = self._machine.session(now)
             if not self._session.channel.id:
                 self._session.submit(self._claim, OPEN)
         if self._session.channel.id:
@@ -117,7 +117,7 @@ class Query(Call):
 
     def _handle_failure(self, exchange: Exchange, failure: Failure, now: float) -> None:
         if failure.code == "not_found":
-            failure = too_old("this query", "0.11.0")
+            failure = unknown_request(failure.message)
         self._attempts.failed(exchange, failure, now)
         self._outage.add(exchange.server, failure)
         if verdict := self._outage.verdict(self._machine.servers, now, self._limit):

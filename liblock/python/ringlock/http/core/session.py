@@ -33,7 +33,6 @@ class Session:
     def __init__(self, channel: Channel, terms: Terms) -> None:
         self.channel, self.lease, self.claims = channel, channel.lease, Claims()
         self.outcomes = Outcomes(channel)
-        self.last_server = channel.servers.preferred  # The latest results came from this server.
         self.lingers = True  # It stays open without claims until it has been idle from one renewal to the next.
         self.is_finished = False
         self._terms, self._attempts, self._poller = terms, Attempts(channel.servers), Poller(channel)
@@ -74,9 +73,6 @@ class Session:
         self._stop_if_ended(now)
 
     def _receive_answer(self, exchange: Exchange, now: float) -> None:
-        self.last_server = exchange.server
-        for claim, _ in self._batch:
-            claim.times_sent += exchange.times_sent
         try:
             reply = self.channel.reply_to(exchange, now)
             if self.channel.id:
