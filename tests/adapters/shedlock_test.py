@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 import pytest
 
 import harness as h
-from client_packages import BUILD_SECONDS, JAVA, SOURCES, VERSION, require_version
+from client_packages import BUILD_SECONDS, JAVA, SOURCES, VERSION, require_java
 from lock_api import TOKENS
 
 pytestmark = pytest.mark.timed
@@ -36,7 +36,7 @@ def application(tmp_path_factory):
         return shutil.copytree(source, tmp_path_factory.mktemp("maven") / "project", ignore=shutil.ignore_patterns("target"))
 
     h.require_programs("mvn")
-    require_version("javac", "--version", (17,))
+    require_java()
     maven(copy(SOURCES / "java"), "install")
     maven(copy(SOURCES / "adapters/shedlock"), "install")
     project = copy(Path(__file__).parent / "shedlock")
@@ -44,9 +44,8 @@ def application(tmp_path_factory):
     return project
 
 
-@pytest.mark.parametrize("lease_max_ms", [15_000, LEASE_MS], ids=["sessions", "streams"])
-def test_the_suite_of_shedlock_fails_only_where_the_readme_says_so(lease_max_ms, application, start_cluster, start_web):
-    web = start_web(start_cluster(1, {"timing": {"lease_ms": LEASE_MS, "lease_max_ms": lease_max_ms}}))
+def test_the_suite_of_shedlock_fails_only_where_the_readme_says_so(application, start_cluster, start_web):
+    web = start_web(start_cluster(1, {"timing": {"lease_ms": LEASE_MS}}))
     report = application / "target/surefire-reports/TEST-ProviderTest.xml"
     report.unlink(missing_ok=True)
     maven(application, "surefire:test", "-Dmaven.test.failure.ignore", **environment(web.url))

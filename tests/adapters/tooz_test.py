@@ -18,7 +18,6 @@ pytestmark = pytest.mark.timed
 
 # The suite imports these other drivers, but does not connect with them.
 CURRENT = "tooz[etcd3gw,ipc,memcached,redis]==9.2.0"
-OLDEST = ("tooz==6.0.1", "oslo.utils<8", "oslo.serialization<5.6")
 README = SOURCES / "adapters/tooz/README.md"
 
 
@@ -41,11 +40,6 @@ def current(tmp_path_factory):
     return install(tmp_path_factory.mktemp("tooz"), CURRENT, "testtools", "fixtures", "mypy")
 
 
-@pytest.fixture
-def oldest(tmp_path):
-    return install(tmp_path, *OLDEST)
-
-
 def run_pytest(python, *arguments, **options):
     ended = h.run(python, "-m", "pytest", *arguments, timeout=BUILD_SECONDS, **options)
     print(ended.stdout, ended.stderr)
@@ -65,9 +59,8 @@ def test_the_suite_of_tooz_passes_and_skips_only_what_the_readme_lists(over_http
     assert [name for name in skipped if not re.search("group|member|leader|election", name) and f"`{name}`" not in readme] == []
 
 
-@pytest.mark.parametrize("version", ["current", "oldest"])
-def test_our_own_cases_pass(request, version):
-    run_pytest(request.getfixturevalue(version), Path(__file__).with_name("tooz_cases.py"),
+def test_our_own_cases_pass(current):
+    run_pytest(current, Path(__file__).with_name("tooz_cases.py"),
                env=os.environ | {"RINGLOCK_LIBRARY": os.path.join(h.BUILD, "liblock", "liblock.so.0")})
 
 

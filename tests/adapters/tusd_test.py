@@ -12,13 +12,12 @@ import urllib.parse
 import pytest
 
 import harness as h
-from client_packages import BUILD_SECONDS, SOURCES, require_version
+from client_packages import BUILD_SECONDS, SOURCES, require_go
 from lock_api import TOKENS, await_queue
 
 pytestmark = pytest.mark.timed
 
 ADAPTER = SOURCES / "adapters/tusd"
-TUSD = "github.com/tus/tusd/v2@v2.10.4"  # `go vet` below compiles the adapter with the oldest version that it accepts.
 DATA = random.Random(1).randbytes(200_000)
 PART = 50_000
 
@@ -26,12 +25,12 @@ PART = 50_000
 @pytest.fixture(scope="module")
 def program(tmp_path_factory):
     """The example, built in a project of its own with the commands of the README."""
-    require_version("go", "version", (1, 27))
+    require_go()
     project = tmp_path_factory.mktemp("tusd")
     shutil.copy(ADAPTER / "example/main.go", project)
     commands = re.search(r"`CHECKOUT`.*?```sh\n(.*?)```", (ADAPTER / "README.md").read_text(), re.S)[1]
     h.call("go", "vet", "./...", cwd=ADAPTER, timeout=BUILD_SECONDS)
-    h.call("sh", "-ec", f"go mod init server\n{commands}go get {TUSD}\ngo mod tidy\ngo build -buildvcs=false", cwd=project,
+    h.call("sh", "-ec", f"go mod init server\n{commands}go mod tidy\ngo build -buildvcs=false", cwd=project,
            env=os.environ | {"CHECKOUT": str(h.ROOT)}, timeout=BUILD_SECONDS)
     return project / "server"
 
@@ -69,9 +68,8 @@ class Tusd:
 
 
 @pytest.fixture
-def cluster(request, program, start_cluster):
-    """A limit below 15 s makes the client use streams."""
-    return start_cluster(1, {"timing": {"lease_ms": 4000, "lease_max_ms": getattr(request, "param", 15000)}})
+def cluster(program, start_cluster):
+    return start_cluster(1, {"timing": {"lease_ms": 4000, "lease_max_ms": 15000}})
 
 
 @pytest.fixture
@@ -93,7 +91,6 @@ def is_interrupted(connection):
     return b"ERR_UPLOAD_INTERRUPTED" in connection.getresponse().read()
 
 
-@pytest.mark.parametrize("cluster", [15000, 4000], ids=["session", "streams"], indirect=True)
 def test_a_stalled_upload_is_resumed_at_either_server(webs, start_tusd):
     first, second = map(start_tusd, webs)
     for server in (second, first):

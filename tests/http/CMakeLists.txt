@@ -17,7 +17,5 @@ ringlock_pytest(http_retained retained_test.py -m "not long")
 ringlock_pytest(http_clients conformance_test.py -k "not no_grant_comes" TIMEOUT 900)
 ringlock_pytest(http_deadlines conformance_test.py -k no_grant_comes TIMEOUT 900)
 
-set_tests_properties(http_environment http_holders http_max_hold http_several_names http_shared_sessions
+set_tests_properties(http_interfaces http_max_hold http_several_names http_shared_sessions
   PROPERTIES FIXTURES_REQUIRED released)
-set_tests_properties(http_access http_callers http_expiry http_interfaces http_retained http_sessions
-  http_session_barriers PROPERTIES FIXTURES_REQUIRED released)

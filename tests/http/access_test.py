@@ -121,19 +121,6 @@ def test_a_server_beside_an_agent_accepts_the_clusters_tokens(start_cluster, sta
         assert web.take("b", headers={"Authorization": f"Bearer {token}0"}).refusal == UNKNOWN
 
 
-def test_an_old_node_keeps_the_rules_and_serves_no_caller(start_cluster, start_web):
-    cluster = start_cluster()
-    old = cluster.versions[3] = h.released("7cd6cbb")
-    cluster.found((1, 2, 3))
-    h.wait_until(lambda: cluster.lockctl(1, "rules", "add", "deny", "caller:bob", "lock", "*").returncode == 0, "rules work")
-    h.wait_until(lambda: "caller:bob" in old.ask(cluster.socket(3), "rules").stdout, "the old node has the rule")
-    refused = start_web(cluster, socket=cluster.socket(3)).take("a")
-    assert refused.raw.status == 503 and "update lockd" in refused.first["message"]
-    web = start_web(cluster)
-    web.hold("a")
-    assert web.take("b", headers=BOB).refusal == DENIED
-
-
 def test_tokens_change_without_a_loss(web):
     held = web.hold("a")
     new = {"Authorization": "Bearer the-next-token-of-alice"}

@@ -16,7 +16,7 @@ import pytest
 import harness as h
 from client_drivers import LIBRARIES
 from cluster_api import WEB_USER, Caller, Servers, exported, trusting
-from lock_api import LockWeb, Response, add_rule, tls_options
+from lock_api import LockWeb, add_rule, tls_options
 
 NODES = (1, 2, 3)
 SETTINGS = {"socket_mode": "0666", "web_user": str(WEB_USER), "cluster": {"lease_max_ms": 15000}}
@@ -333,21 +333,6 @@ def test_blanks_around_a_token_are_ignored(start_site, blanks):
     billing = servers.add("billing")
     billing.token = blanks.format(billing.token)
     assert billing.verdict(billing.urls[0]) == 200
-
-
-def test_old_nodes_get_a_clear_refusal(start_cluster, stack):
-    cluster = start_cluster(0)
-    cluster.versions[2] = h.released("734578d")
-    cluster.found((1, 2))
-    assert "does not support callers yet" in refusal(cluster, "callers", "add", "billing")
-    assert "older than 0.11.0" in refusal(cluster, "callers", "add", "billing", node=2, code=78)
-    assert "callers" not in cluster.answer(2, "export")
-    for node in (1, 2):
-        web = LockWeb(cluster.folder, cluster.socket(node))
-        stack.callback(web.process.end)
-        answer = Response(web.url, "GET", "/v1/leader?name=x", headers={"Authorization": "Bearer rlt1_" + 32 * "0"})
-        assert answer.raw.status == 401 and "too old" in answer.first["message"]
-        web.hold(f"lock-{node}")
 
 
 def test_lockctl_explains_that_it_needs_an_agent():

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import harness as h
-from client_drivers import FULL_VARIANTS, LIBRARIES, SESSIONS, STREAMS, VARIANTS, expect_all, in_parallel, take_all
+from client_drivers import HTTP_ONLY_SESSIONS, LIBRARIES, SESSIONS, expect_all, in_parallel, take_all
 from http_faults import NEW_CLUSTER, STEADY
 from lock_api import await_queue, certify, tls_options
 
@@ -19,14 +19,14 @@ DAY_MS = 86_400_000
 
 @pytest.fixture
 def clients(start_clients, web):
-    return start_clients(VARIANTS, web.url)
+    return start_clients(SESSIONS, web.url)
 
 
 @pytest.fixture
 def full_clients(start_clients, web):
-    if not FULL_VARIANTS:
+    if not HTTP_ONLY_SESSIONS:
         pytest.skip("RINGLOCK_LANGUAGES leaves them out")
-    return start_clients(FULL_VARIANTS, web.url)
+    return start_clients(HTTP_ONLY_SESSIONS, web.url)
 
 
 def test_a_holder_is_notified_of_a_waiter_and_keeps_its_lock(full_clients, web):
@@ -81,24 +81,14 @@ def test_all_clients_meet_at_a_barrier(clients):
         assert client.ask("barrier", client.name, 2, "alone", 100) == "error timeout", client.name
     answers = in_parallel(lambda client: client.ask("barrier", "b", len(clients), client.name, "forever").split(), clients)
     [values] = {values for _, values in answers}
-    assert [values.split(",")[int(index)] for index, _ in answers] == VARIANTS
-
-
-def test_an_arrival_on_a_stream_that_may_have_been_counted_is_not_repeated(start_driver, web, start_proxy):
-    for client in [start_driver(name) for name in STREAMS]:
-        proxy = start_proxy(web)
-        client.connect(proxy.url, web.url)
-        proxy.lose_next = b"values"
-        other = web.take(client.name, "barriers", parties=2)
-        assert client.ask("barrier", client.name, 2, "me", 10_000) == "error unavailable", client.name
-        assert "me" in other.first["values"]
+    assert [values.split(",")[int(index)] for index, _ in answers] == SESSIONS
 
 
 def test_a_bad_certificate_is_reported_after_one_attempt(start_driver, node, start_web, start_proxy, tmp_path):
     web = start_web(node, *tls_options(tmp_path))
     folder = shutil.copytree(tmp_path, tmp_path / "client")
     certify(folder, "ca", "another authority", is_authority=True)
-    for client in [start_driver(name) for name in VARIANTS]:
+    for client in [start_driver(name) for name in SESSIONS]:
         proxy = start_proxy(web)
         client.connect(proxy.url.replace("http:", "https:"), token="certificate", folder=folder)
         assert client.take("a").startswith("error "), client.name

@@ -14,7 +14,7 @@ A command is a line of percent-encoded words. Its answer is a line: the result, 
     watch NAME                            prints the same for each change, until the value is "last"
     increment FILE                        adds one to the number in the file if the lock is held, and prints the sum
 
-The drivers for Go, Java and Node.js read DRIVER_STREAMS, DRIVER_LEASE_MS and DRIVER_LABEL, and have more commands:
+The drivers for Go, Java and Node.js read DRIVER_LEASE_MS and DRIVER_LABEL, and have more commands:
 
     take notify NAME WAIT -               takes an exclusive lock with notification
     wanted                                waits for that notification
@@ -27,7 +27,6 @@ The drivers for Go, Java and Node.js read DRIVER_STREAMS, DRIVER_LEASE_MS and DR
     compute MILLISECONDS                  blocks the calling thread or the event loop
     why                                   prints the reason of the loss and its last error, or "none"
     events                                prints the kinds of events so far; the hook throws after each of them
-    streams                               prints whether new locks use streams
     token TOKEN                           replaces the token
     begin KIND NAME                       starts an exclusive, leader, once, barrier or watch call in the background
     outcomes                              waits for those calls, and prints their error codes
@@ -48,8 +47,8 @@ Each slot of these drivers has its own client, lock, maximum hold and background
 
 The drivers for Java and Node.js have further commands that exhaust their runtimes. shortages_test.py uses them.
 
-The client "go" has the default settings. "go-streams" keeps streams, "go-sessions" has an explicit lease and therefore cannot
-fall back to them, and "go-released" is the last release without sessions. The other languages are named likewise.
+The client "go" has the default settings, and "go-sessions" has a short lease. "go-released" is the client of the last release
+with that lease, and "go-released-streams" is the same with its option for streams. The other languages are named likewise.
 To test only some languages, set RINGLOCK_LANGUAGES to a list such as "go,node".
 """
 
@@ -66,14 +65,13 @@ import harness as h
 from lock_api import BOB, TOKENS
 
 LIBRARIES = os.environ.get("RINGLOCK_LANGUAGES", "go,java,node,python").split(",")
-# Python has no streams. FULL_VARIANTS leaves it out too, for notification and a shutdown that waits for the holders.
-STREAM_LIBRARIES = [language for language in LIBRARIES if language != "python"]
-STREAMS = [f"{language}-streams" for language in STREAM_LIBRARIES]
+# Python differs from these. It has no example, no notification, and no shutdown that waits for the holders.
+HTTP_ONLY_LIBRARIES = [language for language in LIBRARIES if language != "python"]
 SESSIONS = [f"{language}-sessions" for language in LIBRARIES]
-RELEASED = [f"{language}-released" for language in STREAM_LIBRARIES]
-VARIANTS = STREAMS + SESSIONS
-FULL_VARIANTS = [name for name in VARIANTS if name != "python-sessions"]
-CLIENTS = [*VARIANTS, "curl"]
+HTTP_ONLY_SESSIONS = [f"{language}-sessions" for language in HTTP_ONLY_LIBRARIES]
+RELEASED = [f"{language}-released" for language in LIBRARIES]
+RELEASED_STREAMS = [f"{language}-released-streams" for language in HTTP_ONLY_LIBRARIES]
+CLIENTS = [*SESSIONS, "curl"]
 MILLISECOND = 1_000_000  # In the unit of now_ns().
 
 

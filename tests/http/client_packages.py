@@ -16,7 +16,6 @@ SOURCES = ROOT / "liblock"
 DRIVERS = Path(__file__).parent / "drivers"
 DRIVER_FILES = {"go": "driver.go", "java": "Driver.java", "node": "driver.mjs", "python": "driver.py"}
 GENERATED = ("node_modules", "dist", "target")
-RELEASE = "c52185b"  # The last release without sessions.
 BUILD_SECONDS = 600
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 
@@ -33,11 +32,11 @@ def require_version(program, option, least):
     h.require_programs(program)
     found = re.search(r"(\d+)(?:\.(\d+))?", h.run(program, option).stdout)
     if not found or tuple(map(int, found.groups("0"))) < least:
-        raise h.Unavailable(f"PATH has no {program} {'.'.join(map(str, least))} or later; run tools/install-deps --ci")
+        raise h.Unavailable(f"PATH has no {program} {'.'.join(map(str, least))} or later; install it from its makers")
 
 
 def require_go():
-    require_version("go", "version", (1, 19))
+    require_version("go", "version", (1, 27))
 
 
 def copy_sources(language, folder, root=ROOT):
@@ -73,14 +72,28 @@ def install_go(folder, root=ROOT):
     return commands("go", folder)
 
 
-def install_node(folder, root=ROOT):
-    require_version("node", "--version", (18,))
+def require_node():
+    require_version("node", "--version", (26,))
     h.require_programs("npm")
-    package = copy_sources("node", folder, root)
-    fetched = h.run("npm", "ci", "--ignore-scripts", "--no-audit", "--prefer-offline", cwd=package, timeout=BUILD_SECONDS)
+
+
+def require_java():
+    for program in ("java", "javac"):
+        require_version(program, "--version", (25,))
+
+
+def fetch_node_tools(package):
+    fetched = h.run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-update-notifier", "--prefer-offline", cwd=package,
+                    timeout=BUILD_SECONDS)
     if re.search(r"code (ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ENETUNREACH|ETIMEDOUT|ENOTCACHED)", fetched.stderr):
         raise h.Unavailable("npm cannot download the TypeScript compiler; run the test with access to an npm registry")
     h.check(fetched.returncode == 0, f"npm ci failed:\n{fetched.stderr}")
+
+
+def install_node(folder, root=ROOT):
+    require_node()
+    package = copy_sources("node", folder, root)
+    fetch_node_tools(package)
     h.call("npm", "pack", cwd=package, timeout=BUILD_SECONDS)
     (folder / "package.json").write_text("{}")
     h.call("npm", "install", "--no-audit", "--offline", package / f"ringlock-{version_of(root)}.tgz", cwd=folder)
@@ -93,9 +106,8 @@ def install_node(folder, root=ROOT):
 
 
 def install_java(folder, root=ROOT):
-    h.require_programs("java", "javac", "mvn")
-    for program in ("java", "javac"):
-        require_version(program, "--version", (17,))
+    require_java()
+    require_version("mvn", "--version", (3, 10))
     package = copy_sources("java", folder, root)
     built = h.run("mvn", "--batch-mode", "compiler:compile", "jar:jar", cwd=package, timeout=BUILD_SECONDS)
     # Maven 3.10 also warns about optional metadata, which is not in the group org.apache.
@@ -109,18 +121,18 @@ def install_java(folder, root=ROOT):
     return commands("java", folder)
 
 
-def install_python(folder):
+def install_python(folder, root=ROOT):
     """The wheel has no liblock, and the driver sees no other package."""
     h.require_modules("pip", "setuptools", "wheel")
-    package = shutil.copytree(SOURCES / "python", folder / "package", ignore=shutil.ignore_patterns("build", "*.egg-info"))
+    package = shutil.copytree(root / "liblock/python", folder / "package", ignore=shutil.ignore_patterns("build", "*.egg-info"))
     h.call(sys.executable, "-m", "pip", "install", "--disable-pip-version-check", "--no-index", "--no-build-isolation",
            "--target", folder, package, env=os.environ | {"RINGLOCK_HTTP_ONLY": "1"}, timeout=BUILD_SECONDS)
     shutil.rmtree(package)
-    shutil.copy(DRIVERS / "driver.py", folder)
+    shutil.copy(driver_source("python", root), folder)
     return commands("python", folder)
 
 
-def export_release(folder, release=RELEASE):
+def export_release(folder, release=h.LAST_RELEASE):
     """Extracts the released clients and their drivers from the Git history, and returns the root of that tree."""
     h.require_programs("git", "tar")
     if h.run("git", "cat-file", "-e", release, cwd=ROOT).returncode != 0:
@@ -146,7 +158,7 @@ def fingerprint(language, root):
 def install(language, folder, root=ROOT):
     """Returns the commands. The build folder keeps the latest installation, so that all CTest tests share one build."""
     if language == "python":
-        return install_python(folder)
+        return install_python(folder, root)
     kept = Path(h.BUILD, "http-clients", language if root == ROOT else f"{language}-{version_of(root)}")
     kept.parent.mkdir(exist_ok=True)
     with open(f"{kept}.lock", "w") as lock:

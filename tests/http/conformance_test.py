@@ -1,4 +1,4 @@
-"""One suite for the Go, Java and Node.js clients, with sessions and with streams, and for curl."""
+"""One suite for all clients, and for curl with its streams."""
 
 import concurrent.futures
 import contextlib
@@ -8,8 +8,7 @@ import socket
 import pytest
 
 import harness as h
-from client_drivers import (CLIENTS, LIBRARIES, MILLISECOND, SESSIONS, STREAMS, VARIANTS, Driver, in_parallel, now_ns, take_all,
-                            take_over)
+from client_drivers import CLIENTS, LIBRARIES, MILLISECOND, SESSIONS, Driver, in_parallel, now_ns, take_all, take_over
 from http_faults import FAULTS, LEASE_MS, MARGIN_MS, SESSION_MS, TIMING, WebSite, revoke
 from lock_api import await_queue, tls_options
 
@@ -91,38 +90,36 @@ def test_credentials_and_lists_of_servers(client, node, web, start_web, tmp_path
     assert client.ask("release") == "ok"
 
 
-@pytest.mark.parametrize("client", VARIANTS, indirect=True)
+@pytest.mark.parametrize("client", SESSIONS, indirect=True)
 def test_a_lost_response_leaves_no_lock_and_skips_no_job(client, web, start_proxy):
     proxy = start_proxy(web)
     client.connect(proxy.url)
-    if client.name in SESSIONS:
-        proxy.lose_next = b"secret"
-        assert client.take("first").isdigit() and proxy.lose_next is None
-    released, kept = (b"released", "kept") if client.name in SESSIONS else (b"was_held", "{}")
+    proxy.lose_next = b"secret"
+    assert client.take("first").isdigit() and proxy.lose_next is None
     proxy.lose_next = b"granted"
     assert client.take("a").isdigit() and proxy.lose_next is None
-    proxy.lose_next = released
+    proxy.lose_next = b"released"
     assert client.ask("release") == "ok" and proxy.lose_next is None
     web.hold("a", wait_ms=0)
-    for lost in ("granted", kept):
+    for lost in ("granted", "kept"):
         proxy.lose_next = lost.encode()
         assert client.ask("once", f"job {lost}", 600_000) == "true" and proxy.lose_next is None
 
 
 def start_job_without_response(client, node, proxy):
-    assert client.take("first").isdigit()  # This opens the session, if there is to be one.
+    assert client.take("first").isdigit()  # This opens the session.
     proxy.delivers.clear()
     client.send("once", "job", 600_000)
     h.wait_until(lambda: node.answer(1, "show", "job")["holders"], "the lock is granted")
 
 
-@pytest.mark.parametrize("client", VARIANTS, indirect=True)
+@pytest.mark.parametrize("client", SESSIONS, indirect=True)
 def test_a_job_is_not_skipped_because_of_the_clients_own_lost_grant(client, node, web, start_web, start_proxy):
     proxy = start_proxy(start_web(node))
     client.connect(proxy.url, web.url)
     start_job_without_response(client, node, proxy)
     proxy.close()
-    assert client.read() == ("true" if client.name in SESSIONS else "error unavailable")
+    assert client.read() == "true"
     client.connect(proxy.url, web.url)
     assert client.ask("once", "job", 600_000) == "false", "a server that was never reached has granted nothing"
 
@@ -138,7 +135,7 @@ def test_a_job_is_not_skipped_because_of_a_grant_to_the_clients_lost_session(cli
     assert client.read() == "error unavailable"
 
 
-@pytest.mark.parametrize("client", ["node-streams", "node-sessions"], indirect=True)
+@pytest.mark.parametrize("client", ["node-sessions"], indirect=True)
 def test_node_refuses_a_generator_as_work(client, web):
     assert client.ask("generators", "a").split(",") == ["invalid"] * 8
     web.hold("a", wait_ms=0)
@@ -148,7 +145,7 @@ def test_node_refuses_a_generator_as_work(client, web):
 def test_waiters_and_watchers_leave_a_frozen_server(start_clients, node, web, start_web):
     second = start_web(node)
     held = second.hold("a")
-    waiters, watchers = (start_clients(names, web.url, second.url) for names in (VARIANTS, LIBRARIES))
+    waiters, watchers = (start_clients(names, web.url, second.url) for names in (SESSIONS, LIBRARIES))
     for waiter in waiters:
         waiter.send("take", "shared", "a", "forever", "-")
     for watcher in watchers:
@@ -214,18 +211,13 @@ def test_a_loss_is_signalled_without_any_message(clients, start_cluster, start_w
 
 @pytest.mark.timed
 def test_a_pause_frees_no_lock_of_a_stream(start_driver, start_cluster, start_web):
-    clients = [start_driver(name) for name in (*STREAMS, "curl")]
-    web = start_web(start_cluster(1, TIMING), "--caller-timeout", "2")
-    hold_all(clients, web.url)
-    for client in clients:
-        client.signal(signal.SIGSTOP)
-    for wait in [web.take(client.name, wait_ms=2 * LEASE_MS) for client in clients]:
-        assert wait.refusal == (409, "timeout")
-    for client in clients:
-        client.signal(signal.SIGCONT)
-        assert client.name == "curl" or client.deadline() == 0
-        assert web.take(client.name, wait_ms=100).refusal == (409, "timeout")
-        assert client.ask("release") == "ok", "the server confirms that there was no gap"
+    client, web = start_driver("curl"), start_web(start_cluster(1, TIMING), "--caller-timeout", "2")
+    hold_all([client], web.url)
+    client.signal(signal.SIGSTOP)
+    assert web.take(client.name, wait_ms=2 * LEASE_MS).refusal == (409, "timeout")
+    client.signal(signal.SIGCONT)
+    assert web.take(client.name, wait_ms=100).refusal == (409, "timeout")
+    assert client.ask("release") == "ok", "the server confirms that there was no gap"
 
 
 @pytest.mark.timed
@@ -244,24 +236,6 @@ def test_a_grant_after_a_long_wait_is_valid_and_stays_so(clients, start_cluster,
     last.close()
     assert web.take("a", wait_ms=SESSION_MS).refusal == (409, "timeout")
     assert all(client.deadline() for client in clients)
-
-
-@pytest.mark.timed
-@pytest.mark.parametrize("client", STREAMS, indirect=True)
-def test_a_deadline_counts_from_before_the_request(client, node, web, start_proxy):
-    proxy = start_proxy(web)
-    client.connect(proxy.url)
-    proxy.delivers.clear()
-    client.send("take", "exclusive", "a", "forever", "-")
-    h.wait_until(lambda: node.answer(1, "show", "a")["holders"], "the grant is on its way")
-    held = web.hold("b")
-    promised = web.renew(held).first["valid_ms"] * MILLISECOND + now_ns()
-    node.pause(1)  # The server's own deadline now stands still.
-    paused = now_ns()
-    h.wait_until(lambda: now_ns() > paused + 400 * MILLISECOND, "the grant has aged")
-    proxy.delivers.set()
-    assert client.read().isdigit()
-    assert client.deadline() <= promised + MILLISECOND
 
 
 @pytest.mark.timed
@@ -295,7 +269,7 @@ def test_a_vanished_machine_loses_its_locks(all_installed, networks, start_clust
         assert take_over(web, client.name)[0] >= deadline + MARGIN_MS * MILLISECOND
 
 
-@pytest.mark.parametrize("name", [name for name in VARIANTS if name.startswith(("java", "node"))])
+@pytest.mark.parametrize("name", [name for name in SESSIONS if name.startswith(("java", "node"))])
 def test_time_in_suspend_counts(name, start_driver, web, tmp_path):
     """These clients read /proc/uptime, which jumps after a suspend. installed_test.py covers Go and Python."""
     h.require_root("to mount a file over /proc/uptime")

@@ -69,8 +69,10 @@ def start_driver(installed, stack):
     """A function that starts a client by its name, which client_drivers.py explains, with these environment variables."""
     def start(name, prefix=(), **variables):
         language, _, variant = name.partition("-")
-        settings = {"streams": {"DRIVER_STREAMS": 1}, "sessions": {"DRIVER_LEASE_MS": SESSION_MS}}.get(variant, {})
-        command = installed(language, client_packages.RELEASE if variant == "released" else None)[0]
+        settings = {"DRIVER_LEASE_MS": SESSION_MS} if variant else {}
+        if variant == "released-streams":
+            settings = {"DRIVER_STREAMS": 1}
+        command = installed(language, h.LAST_RELEASE if variant.startswith("released") else None)[0]
         return stack.enter_context(Driver(name, [*prefix, *command], **settings | variables))
     return start
 

@@ -1,7 +1,7 @@
 """Workers in six languages increment one file under one lock, while the holder's web server, agent or node fails.
 
-Go, Java and Node.js each take part with a session at one server, a session at all servers, streams, and the released client.
-Python has both kinds of session, and a daemon."""
+Each client takes part with a session at one server and a session at all servers, and so do those of the last release, also
+with their streams. Python uses a daemon too."""
 
 import concurrent.futures
 import itertools
@@ -14,7 +14,7 @@ import threading
 import pytest
 
 import harness as h
-from client_drivers import LIBRARIES, RELEASED, SESSIONS, STREAMS, Driver, now_ns
+from client_drivers import LIBRARIES, RELEASED, RELEASED_STREAMS, SESSIONS, Driver, now_ns
 from client_packages import DRIVERS, SOURCES
 from http_faults import FAULTS, MARGIN_MS, SESSION_MS, WebSite
 
@@ -65,7 +65,7 @@ class Worker:
 
 def test_six_languages_increment_one_file(start_driver, start_cluster, start_web, stack, tmp_path, seed):
     choices = random.Random(seed)
-    kinds = [SESSIONS, [*STREAMS, "curl"], RELEASED]
+    kinds = [SESSIONS, [*RELEASED_STREAMS, "curl"], RELEASED]
     drivers = [start_driver(name) for names in kinds for name in choices.sample(names, len(names))]
     roaming = [start_driver(language, DRIVER_LEASE_MS=SESSION_MS) for language in LIBRARIES]
     site = start_cluster(kind=WebSite).serve(start_web, stack)

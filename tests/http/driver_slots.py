@@ -1,12 +1,10 @@
-"""Gives a test several clients in one driver, as a stand-in needs, and finds the last release with sessions."""
+"""Gives a test several clients in one driver, as a stand-in needs, and finds the servers of releases."""
 
 import re
 from pathlib import Path
 
 import harness as h
 from client_drivers import Driver
-
-FIRST_WITH_SESSIONS = "734578d"
 
 
 class Slot:
@@ -48,7 +46,7 @@ def are_tokens(answer: str) -> bool:
     return re.fullmatch(r"[1-9]\d*(,[1-9]\d*)*", answer) is not None
 
 
-def released_server(folder: Path, release: str = FIRST_WITH_SESSIONS) -> Path:
+def released_server(folder: Path, release: str = h.LAST_RELEASE) -> Path:
     """Returns a folder in which that release's lockd-web has the place that it has in a build."""
     (folder / release / "tools").mkdir(parents=True)
     (folder / release / "tools/lockd-web").symlink_to(h.released_file(release, "lockd-web"))

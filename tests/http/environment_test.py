@@ -8,8 +8,6 @@ from typing import Any, Callable
 import pytest
 
 from client_drivers import SESSIONS
-from client_packages import RELEASE
-from driver_slots import released_server
 from http_faults import set_token
 from lock_api import TOKENS, certify, tls_options
 
@@ -88,10 +86,3 @@ def test_a_wrong_or_removed_token_is_explained(name: str, web: Any, start_driver
     set_token(web, "another-token-0123456789")
     expect_error(client, client.take("b"), "unauthorized", *remedy)
     expect_error(client, client.ask("holders", "a"), "unauthorized", *remedy)
-
-
-def test_a_server_without_sessions_is_called_too_old(name: str, node: Any, start_web: Start, start_driver: Start,
-                                                     tmp_path: Path) -> None:
-    client = start_driver(name)
-    client.connect(start_web(node, build=released_server(tmp_path, RELEASE)).url)
-    expect_error(client, client.take("a"), "unsupported", "too old", "update", "0.10.0")

@@ -6,10 +6,8 @@ import signal
 import pytest
 
 import harness as h
-from client_drivers import (LIBRARIES, MILLISECOND, RELEASED, SESSIONS, STREAM_LIBRARIES, VARIANTS, Driver, expect_all,
-                            in_parallel, now_ns, take_all, take_over)
-from client_packages import RELEASE
-from http_faults import MARGIN_MS, NEW_CLUSTER, SESSION_MS, STEADY, TIMING, revoke
+from client_drivers import LIBRARIES, MILLISECOND, SESSIONS, Driver, expect_all, in_parallel, now_ns, take_all, take_over
+from http_faults import MARGIN_MS, NEW_CLUSTER, SESSION_MS, STEADY, TIMING, UNKNOWN_PATH, revoke, start_refuser
 from lock_api import await_queue
 
 
@@ -123,46 +121,24 @@ def test_a_cold_start_waits_for_the_sessions_and_forgets_minimum_holds(start_cli
         assert client.ask("once", f"{client.name} job", 600_000) == "true"
 
 
-@pytest.fixture
-def released_build(tmp_path):
-    """A folder in which the released lockd-web has the place that it has in a build."""
-    (tmp_path / "tools").mkdir()
-    (tmp_path / "tools/lockd-web").symlink_to(h.released_file(RELEASE, "lockd-web"))
-    return tmp_path
-
-
 @pytest.mark.timed
-@pytest.mark.parametrize("obstacle", ["low limit", "released server", "released node"])
-def test_without_sessions_the_default_is_streams_and_an_explicit_lease_is_refused(obstacle, request, start_clients,
-                                                                                  start_cluster, start_web):
-    cluster = start_cluster(0, {"timing": {"lease_ms": 6000 if obstacle == "low limit" else 15_000}})
-    if obstacle == "released node":
-        cluster.versions[1] = h.released(RELEASE)
-    cluster.found([1])
-    web = start_web(cluster, build=request.getfixturevalue("released_build") if obstacle == "released server" else h.BUILD)
+def test_the_default_lease_is_cut_to_the_limit_and_an_explicit_one_is_refused(start_clients, start_cluster, start_web):
+    cluster = start_cluster(1, {"timing": {"lease_ms": 6000}})
+    web = start_web(cluster)
     expect_all(start_clients(SESSIONS, web.url, DRIVER_LEASE_MS=15_000), "error unsupported", "take", "shared", "a", 5000, "-")
-    clients = start_clients(STREAM_LIBRARIES, web.url)
+    clients = start_clients(LIBRARIES, web.url)
     take_all(clients)
-    in_parallel(Driver.await_renewal, clients)
-    for client in clients:
-        assert holder(cluster, client.name).get("renewed_seconds_ago") is None
-        assert [client.ask("once", f"{client.name} job", 600_000) for _ in range(2)] == ["true", "false"]
-    expect_all(clients, "ok", "release")
+    assert {lease_seconds(cluster, client.name) for client in clients} == {6}
 
 
 @pytest.mark.timed
-def test_a_session_passes_over_a_released_server(released_build, start_clients, start_cluster, start_web):
+def test_a_session_passes_over_a_server_that_does_not_know_its_requests(start_clients, start_cluster, start_web, stack):
     cluster = start_cluster(1, STEADY)
-    webs = start_web(cluster), start_web(cluster, build=released_build), start_web(cluster)
-    clients = start_clients(SESSIONS, *(web.url for web in webs))
+    first, last = start_web(cluster), start_web(cluster)
+    refuser = start_refuser(stack, *UNKNOWN_PATH)
+    clients = start_clients(SESSIONS, first.url, refuser, last.url)
     take_all(clients)
-    webs[0].process.stop()
-    in_parallel(Driver.await_renewal, clients)
+    first.process.stop()
     expect_all(clients, "ok", "release")
-
-
-@pytest.mark.timed
-def test_a_client_can_keep_streams_where_sessions_are_available(start_clients, node, web):
-    clients = start_clients(VARIANTS + RELEASED, web.url)
     take_all(clients)
-    assert [client.name for client in clients if holder(node, client.name).get("renewed_seconds_ago") is not None] == SESSIONS
+    in_parallel(Driver.await_renewal, clients)

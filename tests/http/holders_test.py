@@ -2,14 +2,14 @@
 
 import signal
 import subprocess
-from pathlib import Path
 from typing import Any, Callable
 
 import pytest
 
 import harness as h
 from client_drivers import SESSIONS
-from driver_slots import Slot, released_server
+from driver_slots import Slot
+from http_faults import UNKNOWN_PATH, start_refuser
 from lock_api import ALICE, BOB, Session, add_rule, await_queue, keep, lock, release
 
 Start = Callable[..., Any]
@@ -101,12 +101,11 @@ def test_a_client_lists_the_holders_but_not_the_waiters(name: str, node: Any, we
 
 
 @pytest.mark.parametrize("name", SESSIONS)
-def test_a_client_asks_all_servers_before_it_calls_them_too_old(name: str, node: Any, web: Any, start_web: Start,
-                                                                start_driver: Start, tmp_path: Path) -> None:
-    old, client = start_web(node, build=released_server(tmp_path)), start_driver(name)
-    client.connect(old.url, web.url)
+def test_a_client_asks_all_servers_before_it_calls_them_too_old(name: str, web: Any, start_driver: Start, stack: Any) -> None:
+    old, client = start_refuser(stack, *UNKNOWN_PATH), start_driver(name)
+    client.connect(old, web.url)
     assert client.ask("holders", "a") == "none"
-    client.connect(old.url)
+    client.connect(old)
     assert client.ask("holders", "a") == "error unsupported"
     message = client.ask("message").lower()
-    assert all(words in message for words in ("too old", "update", "0.11.0")), message
+    assert all(words in message for words in ("does not know", "update", "0.11.0")), message

@@ -15,6 +15,7 @@ SESSION_MS = 4000  # It exceeds the node's lease, so that a test notices if the 
 TIMING = {"timing": {"lease_ms": LEASE_MS, "lease_margin_ms": MARGIN_MS, "lease_max_ms": SESSION_MS}}
 NEW_CLUSTER = {"timing": {"lease_max_ms": 15_000}}  # This is what `lockctl setup` writes.
 STEADY = h.merged(NEW_CLUSTER, {"timing": {"lease_ms": 6000}})  # Even on a busy machine, it leaves time to repeat a renewal.
+UNKNOWN_PATH = 404, b'{"error":"not_found","message":"this path does not exist"}'  # An older server answers this.
 FAULTS = [f"{what} {whom}" for whom in ("web", "outside web", "agent", "node") for what in ("kill", "freeze")]
 
 

@@ -1,19 +1,27 @@
-"""The installed packages run their examples against `lockd --dev --http`."""
+"""The clients, installed or from their sources, run their examples against `lockd --dev --http`."""
 
 import os
 import re
 import signal
 import socket
 import subprocess
+import sys
 import urllib.parse
+from pathlib import Path
+from typing import Any
 
 import pytest
 
 import harness as h
-from client_drivers import STREAM_LIBRARIES
-from client_packages import copy_sources, go, require_go
-from http_faults import TIMING
-from lock_api import TOKENS
+from client_drivers import HTTP_ONLY_LIBRARIES, LIBRARIES
+from client_packages import (BUILD_SECONDS, JAVA, SOURCES, copy_sources, fetch_node_tools, go, require_go, require_java,
+                             require_node)
+
+PYTHON_EXAMPLE = """
+import os, ringlock
+with ringlock.Client(url=os.environ["RINGLOCK_URL"]) as client, client.lock("report") as held:
+    print("wrote the report with token", held.token)
+"""
 
 
 @pytest.fixture
@@ -24,20 +32,37 @@ def dev(tmp_path):
         yield daemon
 
 
+def example_from_sources(language: str, folder: Path) -> list[object]:
+    """Returns the command of an example. It makes no package, which would take most of the time."""
+    if language == "go":
+        require_go()
+        return ["go", "-C", SOURCES / "go", "run", "-buildvcs=false", "./example"]
+    if language == "java":
+        require_java()
+        sources = [*SOURCES.glob("java/src/main/java/ringlock/*.java"), SOURCES / "java/Example.java"]
+        h.call("javac", *(f"-J{option}" for option in JAVA[1:]), "-d", folder, *sources, timeout=BUILD_SECONDS)
+        return [*JAVA, "-cp", folder, "Example"]
+    if language == "node":
+        require_node()
+        fetch_node_tools(package := copy_sources("node", folder))
+        h.call("node", package / "build.js", timeout=BUILD_SECONDS)
+        return ["node", package / "example.mts"]
+    return ["env", f"PYTHONPATH={SOURCES / 'python'}", sys.executable, "-c", PYTHON_EXAMPLE]
+
+
 @pytest.mark.short
-@pytest.mark.parametrize("language", STREAM_LIBRARIES)
+@pytest.mark.parametrize("language", LIBRARIES)
+def test_each_client_takes_a_lock(language: str, dev: Any, tmp_path: Path) -> None:
+    environment = os.environ | dev.variables | {"CGO_ENABLED": "0"}
+    output = h.call(*example_from_sources(language, tmp_path), env=environment, timeout=BUILD_SECONDS)
+    assert re.fullmatch(r"wrote the report with token \d+\n", output)
+
+
+@pytest.mark.parametrize("language", HTTP_ONLY_LIBRARIES)
 def test_the_example_runs_and_exits(language, installed, dev):
     assert re.fullmatch(r"wrote the report with token \d+\n", h.call(*installed(language)[1], env=os.environ | dev.variables))
     ended = h.run(*installed(language)[1], env=os.environ | {"RINGLOCK_URL": ""})
     assert ended.returncode != 0 and "set RINGLOCK_URL" in ended.stderr
-
-
-@pytest.mark.timed
-@pytest.mark.parametrize("language", STREAM_LIBRARIES)
-def test_the_example_runs_and_exits_with_streams(language, installed, start_cluster, start_web):
-    web = start_web(start_cluster(1, TIMING))  # Its limit is too low for the default lease.
-    output = h.call(*installed(language)[1], env=os.environ | {"RINGLOCK_URL": web.url, "RINGLOCK_TOKEN": TOKENS["alice"]})
-    assert re.fullmatch(r"wrote the report with token \d+\n", output)
 
 
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])

@@ -13,7 +13,7 @@ import pytest
 
 import harness as h
 from agent_site import AgentSite
-from client_drivers import VARIANTS
+from client_drivers import SESSIONS
 
 pytestmark = pytest.mark.timed
 
@@ -169,7 +169,7 @@ def stage(ringlock, start_driver, start_cluster, stack, start_web):
             self.configure(node, {"socket_mode": "0666"})
 
     def start(place):
-        drivers = {name: start_driver(name) for name in VARIANTS if place in ("node", "unreadable")}
+        drivers = {name: start_driver(name) for name in SESSIONS if place in ("node", "unreadable")}
         Site.release = None if place in ("node", "agent", "unreadable") else h.released(place)
         site = start_cluster(LEASE_MS, kind=Site)
         socket = site.outside if place == "agent" else site.socket(1)
@@ -192,7 +192,7 @@ LEADERS = {"free": "none", "elected": "me", "shared": "none", "minimum_hold": "n
 
 @pytest.mark.parametrize("place, situation", [
     *(("node", situation) for situation in LEADERS),
-    *((place, situation) for place in ("agent", "7cd6cbb") for situation in ("elected", "no_quorum"))])
+    *((place, situation) for place in ("agent", h.LAST_RELEASE) for situation in ("elected", "no_quorum"))])
 def test_all_interfaces_name_the_same_leader(stage, place, situation):
     scene, interfaces = stage(place)
     getattr(scene, situation)(["e"])
@@ -209,7 +209,7 @@ JOBS = {"elected": "busy", "minimum_hold": "busy", "cold_start": "ran", "cached_
 @pytest.mark.parametrize("place, situation", [
     *(("node", situation) for situation in JOBS),
     *(("unreadable", situation) for situation in ("elected", "cold_start", "cached_on_dead_node")),
-    ("agent", "elected"), ("7cd6cbb", "elected"), ("7cd6cbb", "cold_start")])
+    ("agent", "elected"), (h.LAST_RELEASE, "elected"), (h.LAST_RELEASE, "cold_start")])
 def test_a_job_is_skipped_only_if_somebody_has_it(stage, place, situation):
     scene, interfaces = stage(place)
     jobs = interfaces.jobs()

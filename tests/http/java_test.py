@@ -16,25 +16,23 @@ from lock_api import TOKENS, await_queue, tls_options
 
 LEASE_MS = 3000
 TIMING = {"timing": {"lease_ms": LEASE_MS}}
-in_both_modes = pytest.mark.parametrize("mode", ["sessions", "streams"])
 
 
 @pytest.fixture(scope="module")
 def class_path(installed, tmp_path_factory):
     driver, folder = installed("java")[0], tmp_path_factory.mktemp("cases")
     library = driver[driver.index("-cp") + 1]
-    sources = sorted(Path(__file__).parent.glob("java_cases/*.java"))
-    h.call("javac", "-cp", library, "-d", folder, *sources, timeout=BUILD_SECONDS)
+    h.call("javac", "-cp", library, "-d", folder, Path(__file__).parent / "java_cases/Cases.java", timeout=BUILD_SECONDS)
     return f"{library}:{folder}"
 
 
 @pytest.fixture
 def start_case(class_path, stack, seed):
     """A function that runs a method of Cases.java."""
-    def start(method: str, mode: str, *urls: str, lease_ms: int = 15_000, pool_threads: int = 1) -> Driver:
+    def start(method: str, *urls: str, place: str = "cluster", lease_ms: int = 15_000, pool_threads: int = 1) -> Driver:
         options = [f"-Dlease={lease_ms}", f"-Dseed={seed}",
                    f"-Djava.util.concurrent.ForkJoinPool.common.parallelism={pool_threads}"]
-        return stack.enter_context(Driver(method, [*JAVA, *options, "-cp", class_path, "Cases", method, mode],
+        return stack.enter_context(Driver(method, [*JAVA, *options, "-cp", class_path, "Cases", method, place],
                                           RINGLOCK_URL=",".join(urls), RINGLOCK_TOKEN=TOKENS["alice"]))
     return start
 
@@ -63,50 +61,34 @@ def await_no_threads_or_connections(pid: int) -> None:
 
 
 @pytest.mark.timed
-@in_both_modes
-def test_only_the_librarys_interrupt_ends_with_the_outermost_lost_block(mode, start_case, start_cluster, start_web):
+def test_only_the_librarys_interrupt_ends_with_the_outermost_lost_block(start_case, start_cluster, start_web):
     web = start_web(start_cluster(1, TIMING))
-    nested, foreign = (start_case(method, mode, web.url, lease_ms=LEASE_MS) for method in ("nestedLoss", "foreignInterrupt"))
+    nested, foreign = (start_case(method, web.url, lease_ms=LEASE_MS) for method in ("nestedLoss", "foreignInterrupt"))
     assert nested.read() == foreign.read() == "[ready]"
     pause_beyond_the_deadline(web, nested, foreign)
     assert nested.ask() == "[true, false, ok]"
     assert foreign.ask() == "[true]"
 
 
-@pytest.mark.timed
-def test_a_job_on_a_stream_runs_after_a_pause_that_follows_its_grant(start_case, start_cluster, start_web, start_proxy):
-    web = start_web(start_cluster(1, TIMING))
-    proxy = start_proxy(web)
-    proxy.stall_next = b"/keep"
-    case = start_case("pausedJob", "streams", proxy.url)
-    h.wait_until(lambda: proxy.stall_next is None, "the client asks for the minimum hold")
-    pause_beyond_the_deadline(web, case)
-    assert [case.read(), case.read()] == ["[false]", "[true]"]
-
-
-@in_both_modes
-def test_a_failover_leaves_no_task_in_a_blocked_common_pool(mode, start_case, web):
+def test_a_failover_leaves_no_task_in_a_blocked_common_pool(start_case, web):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
-        case = start_case("blockedPool", mode, f"http://127.0.0.1:{closed.getsockname()[1]}", web.url, pool_threads=2)
+        case = start_case("blockedPool", f"http://127.0.0.1:{closed.getsockname()[1]}", web.url, pool_threads=2)
         assert case.read() == "[0]"
 
 
-@in_both_modes
-def test_requests_do_not_start_a_thread_each(mode, start_case, web):
-    """Java 17 starts a thread for each asynchronous task if the common pool has only one."""
-    assert int(start_case("threadsStarted", mode, web.url, pool_threads=1).read()) < 50, "200 requests share their threads"
+def test_requests_do_not_start_a_thread_each(start_case, web):
+    assert int(start_case("threadsStarted", web.url, pool_threads=1).read()) < 50, "200 requests share their threads"
 
 
 def test_a_callback_that_blocks_does_not_stop_the_client(start_case, web):
-    assert start_case("blockedCallback", "sessions", web.url).read() == "[ok]"
+    assert start_case("blockedCallback", web.url).read() == "[ok]"
 
 
-@in_both_modes
-def test_closing_ends_calls_threads_and_connections_but_frees_no_open_lock(mode, start_case, node, web):
+def test_closing_ends_calls_threads_and_connections_but_frees_no_open_lock(start_case, node, web):
     h.require_programs("ss")
     taken = web.hold("taken")
-    case = start_case("close", mode, web.url)
+    case = start_case("close", web.url)
     assert case.read() == "[ready]"
     await_queue(node, "taken", 2)
     assert "ringlock" in thread_names(case.process.pid)
@@ -119,34 +101,31 @@ def test_closing_ends_calls_threads_and_connections_but_frees_no_open_lock(mode,
     assert web.release(taken)
 
 
-@in_both_modes
-def test_closing_at_any_stage_of_a_request_leaves_nothing_and_spares_other_clients(mode, start_case, web):
+def test_closing_at_any_stage_of_a_request_leaves_nothing_and_spares_other_clients(start_case, web):
     h.require_programs("ss")
     taken = web.hold("taken")
-    case = start_case("closeDuringRequests", mode, web.url)
+    case = start_case("closeDuringRequests", web.url)
     assert [case.read(), case.read()] == ["[ok]", "[ready]"]
     await_no_threads_or_connections(case.process.pid)
     assert web.release(taken)
 
 
-@in_both_modes
-def test_any_wait_is_accepted_and_a_minimum_hold_has_a_range(mode, start_case, web):
-    case = start_case("ranges", mode, web.url)
+def test_any_wait_is_accepted_and_a_minimum_hold_has_a_range(start_case, web):
+    case = start_case("ranges", web.url)
     assert [case.read() for _ in range(7)] == ["[true]", "[invalid]", "[invalid]", "[true]", "[true]", "[true]", "[false]"]
 
 
-@pytest.mark.parametrize("mode", ["sessions", "stand-in"])
-def test_the_stand_in_behaves_like_a_cluster(mode, start_case, web):
-    case = start_case("watchAndBarrier", mode, web.url)
+@pytest.mark.parametrize("place", ["cluster", "stand-in"])
+def test_the_stand_in_behaves_like_a_cluster(place, start_case, web):
+    case = start_case("watchAndBarrier", web.url, place=place)
     assert [case.read(), case.read()] == ["[none, me, none]", "[conflict, closed, closed]"]
-    case = start_case("severalNames", mode, web.url)
-    caller = "alice" if mode == "sessions" else "null"
+    case = start_case("severalNames", web.url, place=place)
+    caller = "alice" if place == "cluster" else "null"
     assert [case.read() for _ in range(3)] == ["[invalid, interrupted]", f"[true, false, {caller}, true]", "[lost, false]"]
 
 
-@in_both_modes
-def test_an_interrupt_breaks_the_barrier_for_the_others(mode, start_case, node, web):
-    case = start_case("interruptedParticipant", mode, web.url)
+def test_an_interrupt_breaks_the_barrier_for_the_others(start_case, node, web):
+    case = start_case("interruptedParticipant", web.url)
     assert case.read() == "[ready]"
     h.wait_until(lambda: any(one["entering"] and one["entering"]["arrived"] == 2
                              for one in node.answer(1, "ls", "--barriers")["barriers"]), "both have arrived")
@@ -154,7 +133,7 @@ def test_an_interrupt_breaks_the_barrier_for_the_others(mode, start_case, node, 
 
 
 def test_the_stand_in_revokes_one_session_and_breaks_a_barrier(start_case, web):
-    case = start_case("standInFailures", "stand-in", web.url)
+    case = start_case("standInFailures", web.url, place="stand-in")
     assert [case.read() for _ in range(3)] == ["[false, true, true]", "[REVOKED, true, lost, false]", "[broken]"]
 
 
@@ -176,7 +155,7 @@ def test_a_call_for_several_names_sits_out_an_outage_while_it_waits_for_a_later_
 def test_long_and_invalid_arrivals_do_not_spoil_a_batch(start_case, web, start_proxy):
     proxy = start_proxy(web)
     proxy.delivers.clear()
-    case = start_case("awkwardArrivals", "sessions", proxy.url)
+    case = start_case("awkwardArrivals", proxy.url)
     assert case.read() == "[ready]"
     proxy.delivers.set()
     assert [case.read() for _ in range(52)] == ["[invalid]"] * 2 + ["[ok]"] * 50
@@ -185,7 +164,7 @@ def test_long_and_invalid_arrivals_do_not_spoil_a_batch(start_case, web, start_p
 def test_long_and_invalid_names_do_not_spoil_a_batch(start_case, web, start_proxy):
     proxy = start_proxy(web)
     proxy.delivers.clear()
-    case = start_case("awkwardBatch", "sessions", proxy.url)
+    case = start_case("awkwardBatch", proxy.url)
     assert case.read() == "[ready]"
     proxy.delivers.set()
     assert [case.read() for _ in range(102)] == ["[invalid]"] * 2 + ["[ok]"] * 100
@@ -247,7 +226,3 @@ def test_any_valid_json_is_read_and_a_malformed_response_fails_over(start_driver
         client.connect(f"http://127.0.0.1:{server.server_address[1]}/prefix/", web.url)
         assert client.ask("leader", "e") == ("7 üü/" if response in VALID else "none"), response[:100]
     assert paths == [b"/prefix/v1/leader?lockspace=default&name=e"] * len(VALID + INVALID)
-
-
-def test_a_stream_continues_wherever_a_lack_of_memory_interrupts_a_chunk(class_path):
-    assert set(h.call(*JAVA, "-cp", class_path, "ringlock.InterruptedChunk").splitlines()) == {"next"}

@@ -7,7 +7,7 @@ import signal
 import pytest
 
 import harness as h
-from client_drivers import RELEASED, VARIANTS, Driver, expect_all, in_parallel, take_all
+from client_drivers import SESSIONS, Driver, expect_all, in_parallel, take_all
 from http_faults import STEADY, TIMING, revoke, set_token
 from lock_api import ALICE, Session
 
@@ -31,8 +31,8 @@ def test_each_deadline_is_shortened_once(start_driver, web, start_proxy):
         take_all([client])
         assert 0 < int(client.ask("valid")) <= 0.9 * whole, client.name
         promised = max(map(int, re.findall(rb'"valid_ms":(\d+)', b"".join(data for _, data in proxy.responses))))
-        assert (promised > 0.9 * whole) == (client.name not in RELEASED), client.name
-    in_parallel(observe, [start_driver(name) for name in VARIANTS + RELEASED])
+        assert promised > 0.9 * whole, client.name
+    in_parallel(observe, [start_driver(name) for name in SESSIONS])
 
 
 def test_the_api_says_that_a_lock_was_revoked(node, web):
@@ -47,19 +47,18 @@ def test_the_api_says_that_a_lock_was_revoked(node, web):
 
 
 @pytest.mark.timed
-@pytest.mark.parametrize("reason, detail", [("revoked", "revoked|has lost"), ("refused", "unknown caller"),
+@pytest.mark.parametrize("reason, detail", [("revoked", "revoked"), ("refused", "unknown caller"),
                                             ("unreachable", "does not answer"), ("paused", "")])
 def test_a_loss_has_a_reason_and_the_last_error(reason, detail, start_clients, start_cluster, start_web):
     cluster = start_cluster(1, STEADY if reason == "revoked" else TIMING)
     web = start_web(cluster)
-    clients = start_clients(VARIANTS, web.url)
+    clients = start_clients(SESSIONS, web.url)
     take_all(clients)
     in_parallel(Driver.await_renewal, clients)
     expect_all(clients, "none", "why")
     if reason == "revoked":
         for client in clients:
-            if client.name.endswith("sessions") or client is clients[0]:  # All streams share a session of the server.
-                revoke(cluster, client.name, "--force")
+            revoke(cluster, client.name, "--force")
     elif reason == "refused":
         set_token(web, "another-token-0123456789")
     elif reason == "unreachable":
@@ -78,7 +77,7 @@ def test_a_loss_has_a_reason_and_the_last_error(reason, detail, start_clients, s
 
 
 def test_a_lock_that_is_released_in_time_has_no_loss(start_clients, web):
-    clients = start_clients(VARIANTS, web.url)
+    clients = start_clients(SESSIONS, web.url)
     take_all(clients)
     expect_all(clients, "ok", "release")
     expect_all(clients, "ok", "shutdown", 60_000)

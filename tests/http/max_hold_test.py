@@ -7,7 +7,7 @@ import pytest
 
 import harness as h
 from agent_site import LONG
-from client_drivers import MILLISECOND, SESSIONS, STREAMS, now_ns, take_over
+from client_drivers import MILLISECOND, SESSIONS, now_ns, take_over
 from driver_slots import Slot, are_tokens, released_server
 from http_faults import MARGIN_MS, NEW_CLUSTER, STEADY
 from retention_site import SPACE, causes, retain
@@ -126,11 +126,3 @@ def test_it_must_be_positive(driver: Any, web: Any) -> None:
     for milliseconds in (0, -1):
         client.do("max-hold", milliseconds)
         assert client.take("a") == "error invalid"
-
-
-@pytest.mark.parametrize("name", STREAMS)
-def test_streams_have_none(name: str, start_driver: Start, web: Any) -> None:
-    client = Slot(start_driver(name), "0", web.url)
-    client.do("max-hold", HOLD_MS)
-    assert [client.take("a"), client.take_all("a,b")] == ["error unsupported"] * 2
-    web.hold("a", wait_ms=0)

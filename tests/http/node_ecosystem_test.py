@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 import harness as h
-from client_packages import BUILD_SECONDS, GENERATED, ROOT, SOURCES, require_version
+from client_packages import BUILD_SECONDS, GENERATED, ROOT, SOURCES, require_node
 from lock_api import TOKENS, tls_options
 
 pytestmark = [pytest.mark.timed, pytest.mark.long]
@@ -61,8 +61,7 @@ def copy_checkout(folder):
 
 
 def npm_install(folder, *words):
-    require_version("node", "--version", (18,))
-    h.require_programs("npm")
+    require_node()
     (folder / "package.json").write_text("{}")
     h.call("npm", "install", "--no-audit", "--no-update-notifier", "--prefer-offline", *words, cwd=folder,
            timeout=BUILD_SECONDS)

@@ -4,6 +4,7 @@ import { getEventListeners, once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { setImmediate } from "node:timers";
+import { setTimeout as sleep } from "node:timers/promises";
 import tls from "node:tls";
 import { Client, RinglockError, StandIn } from "ringlock";
 
@@ -21,9 +22,26 @@ const [ca, cert, key, pfx] = ["ca.pem", "client.pem", "client.key", "client.p12"
   (file) => () => readFileSync(file),
 );
 
+async function outlive(lock) {
+  await sleep(lock.validForMs() + 100);
+  assert(lock.validForMs() > 0, "the lock outlives its deadline");
+}
+
 const scenarios = {
-  async lock() {
-    await client.withLock("a", () => {});
+  async withoutThreads() {
+    const warnings = [];
+    process.on("warning", ({ message }) => message.includes("Ringlock") && warnings.push(message));
+    await client.withLock("a", outlive);
+    assert.equal(warnings.length, 1);
+    assert.match(warnings[0], /the event loop renews/);
+  },
+
+  async removedOption() {
+    const expected = { code: "invalid", message: /streams.*remove it.*leaseMs/ };
+    for (const streams of [true, false]) {
+      assert.throws(() => new Client({ streams }), expected);
+      assert.throws(() => standIn.client({ streams }), expected);
+    }
   },
 
   async computeAfterFirstGrant() {
@@ -62,26 +80,33 @@ const scenarios = {
       { ca: ca(), pfx: pfx(), passphrase: "secret" },
       { ca: ca(), pfx: [{ buf: pfx(), passphrase: "secret" }], maxVersion: "TLSv1.2" },
       { cert: cert(), key: key(), rejectUnauthorized: false },
+      { cert: cert(), key: key() },
     ];
-    if (tls.setDefaultCACertificates) {
-      tls.setDefaultCACertificates([ca()]);
-      variants.push({ cert: cert(), key: key() });
-    }
-    const forStreams = [
-      { secureContext: tls.createSecureContext(pem) },
-      { ...pem, servername: "another.invalid", checkServerIdentity: () => undefined },
-    ];
-    const take = (list, more) =>
-      Promise.all(
-        list.map((tls) => new Client({ ...more, tls, token: "" }).lock("a", { shared: true })),
-      );
-    const [inSessions, inStreams] = [await take(variants, options), await take(forStreams)];
+    tls.setDefaultCACertificates([ca()]);
+    const take = (tls) => new Client({ ...options, tls, token: "" }).lock("a", { shared: true });
+    const locks = await Promise.all(variants.map(take));
     compute();
-    inSessions.forEach((lock, i) => assert(lock.validForMs() > 0, `variant ${i} is renewed`));
-    await releaseAll([...inSessions, ...inStreams]);
+    locks.forEach((lock, i) => assert(lock.validForMs() > 0, `variant ${i} is renewed`));
+    await releaseAll(locks);
     assert.equal(threads, 1);
-    for (const tls of forStreams)
-      assert.throws(() => new Client({ ...options, tls }), { code: "unsupported" });
+  },
+
+  async tlsOptionsForTheEventLoop() {
+    const pem = { ca: ca(), cert: cert(), key: key() };
+    const withContext = { secureContext: tls.createSecureContext(pem) };
+    const withFunction = { ...pem, servername: "another.invalid", checkServerIdentity() {} };
+    const clients = [withContext, withFunction, pem].map(
+      (tls) => new Client({ ...options, tls, token: "" }),
+    );
+    const locks = await Promise.all(clients.map((each) => each.lock("a", { shared: true })));
+    clients[2].setTls(withContext);
+    await Promise.all(locks.map(outlive));
+
+    clients[0].setTls(pem);
+    compute();
+    assert(locks[0].validForMs() > 0, "the thread has taken over");
+    for (const { signal } of locks.slice(1)) assert.equal(signal.reason.reason, "paused");
+    await Promise.allSettled(locks.map((lock) => lock.release()));
   },
 
   async badCertificate() {
@@ -99,21 +124,6 @@ const scenarios = {
     const locks = await times(1500, (i) => secure.lock(`${i}`.padEnd(i < 200 ? 255 : 0, '"')));
     assert(locks.every((lock) => lock.validForMs() > 0));
     assert.equal(sockets.filter((socket) => !socket.destroyed).length, 1);
-    await releaseAll(locks);
-  },
-
-  async burstOfStreams() {
-    let handshakes = 0;
-    let beforeFirstEnded;
-    const { connect } = tls;
-    tls.connect = (...all) => {
-      handshakes++;
-      return connect(...all).once("secureConnect", () => (beforeFirstEnded ??= handshakes));
-    };
-    const secure = new Client({ ...options, tls: { ca: ca() } });
-    const locks = await times(100, (i) => secure.lock(`${i}`));
-    assert(locks.every((lock) => lock.validForMs() > 0));
-    assert(beforeFirstEnded < locks.length);
     await releaseAll(locks);
   },
 
@@ -156,7 +166,7 @@ const scenarios = {
   async dispose() {
     const lock = await client.lock("a");
     lock.signal.addEventListener("abort", lock.release);
-    await lock[Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose")]();
+    await lock[Symbol.asyncDispose]();
     assert(lock.signal.aborted);
     await new Client(options).withLock("a", () => {}, { waitMs: 0 });
   },

@@ -18,8 +18,6 @@ from retention_site import SPACE, causes, retain
 
 LEASE_MS = 3000
 SESSION = {"leaseMs": LEASE_MS}
-STREAMS = {"streams": True}
-BOTH = pytest.mark.parametrize("options", [SESSION, STREAMS], ids=["session", "streams"])
 
 
 @pytest.fixture
@@ -54,48 +52,41 @@ def test_one_thread_renews_with_every_kind_of_tls_option(run, start_cluster, sta
 
 
 @pytest.mark.timed
-@BOTH
-def test_jobs_that_block_each_other_all_run(run, short_node, start_web, options):
-    run("computingJobs", start_web(short_node), computeMs=1800, **options)
+def test_the_event_loop_renews_with_tls_options_that_a_thread_cannot_take(run, start_cluster, start_web, tmp_path):
+    lease_ms = 2 * LEASE_MS
+    node = start_cluster(1, {"timing": {"lease_ms": 2000, "lease_max_ms": lease_ms}})
+    run("tlsOptionsForTheEventLoop", start_web(node, *tls_options(tmp_path)), computeMs=lease_ms, leaseMs=lease_ms)
 
 
-@BOTH
-def test_a_blocked_event_loop_does_not_count_as_a_silent_server(run, web, start_proxy, options):
+@pytest.mark.timed
+def test_jobs_that_block_each_other_all_run(run, short_node, start_web):
+    run("computingJobs", start_web(short_node), computeMs=1800, **SESSION)
+
+
+def test_a_blocked_event_loop_does_not_count_as_a_silent_server(run, web, start_proxy):
     proxy = start_proxy(web)
-    run("computeDuringRequests", proxy, computeMs=1600, **options)
-    assert sum(b'"release"' in data or b"DELETE /v1/holds" in data for _, data in proxy.requests) == 1
+    run("computeDuringRequests", proxy, computeMs=1600, **SESSION)
+    assert sum(b'"release"' in data for _, data in proxy.requests) == 1
 
 
 def test_a_burst_with_tls_shares_one_connection(run, node, start_web, tmp_path):
     run("burst", start_web(node, *tls_options(tmp_path)), **SESSION)
 
 
-@pytest.mark.timed
-def test_a_burst_of_streams_spreads_its_handshakes_and_leaves_a_silent_server(run, node, start_web, tmp_path):
-    options = tls_options(tmp_path)
-    silent, web = (start_web(node, *options) for _ in range(2))
-    silent.process.send_signal(signal.SIGSTOP)
-    run("burstOfStreams", web, servers=[silent.url, web.url], **STREAMS)
+def test_a_bad_certificate_is_reported_before_the_outage_time_out(run, node, start_web, tmp_path):
+    run("badCertificate", start_web(node, *tls_options(tmp_path)), **SESSION)
 
 
-@BOTH
-def test_a_bad_certificate_is_reported_before_the_outage_time_out(run, node, start_web, tmp_path, options):
-    run("badCertificate", start_web(node, *tls_options(tmp_path)), **options)
+def test_many_long_waits_share_a_signal_without_a_warning(run, web):
+    run("sharedSignal", web, **SESSION)
 
 
-@BOTH
-def test_many_long_waits_share_a_signal_without_a_warning(run, web, options):
-    run("sharedSignal", web, **options)
+def test_a_wrong_argument_fails_only_its_own_call(run, web):
+    run("ranges", web, **SESSION)
 
 
-@BOTH
-def test_a_wrong_argument_fails_only_its_own_call(run, web, options):
-    run("ranges", web, **options)
-
-
-@BOTH
-def test_disposing_of_a_lock_releases_it(run, web, options):
-    run("dispose", web, **options)
+def test_disposing_of_a_lock_releases_it(run, web):
+    run("dispose", web, **SESSION)
 
 
 @pytest.mark.parametrize("scenario", ["watchAndBarrier", "severalNames", "ranges"])
@@ -145,17 +136,13 @@ def test_require_and_import_work_in_one_program(run, web):
     run("commonJs", web, **SESSION)
 
 
-def test_a_process_that_may_not_start_threads_uses_streams(run, web, start_proxy, tmp_path):
-    known = h.call("node", "--help")
-    flags = [flag for flag in ("--permission", "--experimental-permission", "--allow-net") if f"  {flag}" in known]
-    if flags:
-        flags += ["--allow-fs-read=*", "--no-warnings"]
-    else:  # Node.js 18 has no permissions.
-        flags = ["--require", tmp_path / "forbid.cjs"]
-        flags[1].write_text('require("worker_threads").Worker = function () { throw new Error("forbidden"); };')
-    proxy = start_proxy(web)
-    run("lock", proxy, *flags)
-    assert has_sent(proxy, b"POST /v1/locks")
+@pytest.mark.timed
+def test_the_event_loop_renews_in_a_process_that_may_not_start_threads(run, short_node, start_web):
+    run("withoutThreads", start_web(short_node), "--permission", "--allow-net", "--allow-fs-read=*", "--no-warnings", **SESSION)
+
+
+def test_the_removed_option_streams_is_refused(run, web):
+    run("removedOption", web)
 
 
 def has_sent(proxy, text):

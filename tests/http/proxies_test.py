@@ -8,7 +8,8 @@ import pytest
 
 import harness as h
 from agent_site import NODES
-from client_drivers import LIBRARIES, MILLISECOND, STREAMS, Driver, expect_all, in_parallel, now_ns, take_all, take_over
+from client_drivers import (LIBRARIES, MILLISECOND, RELEASED_STREAMS, Driver, expect_all, in_parallel, now_ns, take_all,
+                            take_over)
 from http_faults import STEADY
 from load_balancers import BALANCERS, CLIENT_HOST, PORT, STREAM_PORT, BalancedSite
 from lock_api import Response, await_queue
@@ -17,6 +18,13 @@ pytestmark = pytest.mark.timed
 
 ROUTES = ("direct", *BALANCERS)
 DEFAULT_MARGIN_MS = 200
+
+
+@pytest.fixture
+def released_installed(installed):
+    """npm needs the machine's own network, so this precedes the site."""
+    for name in RELEASED_STREAMS:
+        installed(name.partition("-")[0], h.LAST_RELEASE)
 
 
 @pytest.fixture
@@ -135,7 +143,7 @@ def test_holders_keep_their_locks(event, site, start_routed):
 
 
 def test_holders_keep_their_locks_through_a_series_of_events_until_their_machine_vanishes(site, start_routed):
-    clients, count = start_routed(), 150  # As streams, the locks of three clients would exceed nginx's connections.
+    clients, count = start_routed(), 150
     tokens = hold_many(clients, count)
     for client in clients:
         assert site.network.address(CLIENT_HOST) in site.answer(1, "show", client.name)["holders"][0]["address"], client.name
@@ -173,7 +181,7 @@ def test_the_load_balancers_avoid_a_server_without_a_daemon(site):
 
 @with_streams
 def test_streams_keep_their_locks_with_their_own_configuration(site, start_routed):
-    clients = start_routed([*STREAMS, "curl"], BALANCERS, STREAM_PORT)
+    clients = start_routed(["curl"], BALANCERS, STREAM_PORT)
     take_all(clients)
     in_parallel(Driver.outlive_deadline, clients)
     expect_all(clients, "ok", "release")
@@ -182,14 +190,14 @@ def test_streams_keep_their_locks_with_their_own_configuration(site, start_route
 @pytest.mark.long
 @with_streams
 def test_haproxy_frees_the_streams_of_a_vanished_machine(site, start_routed):
-    clients = start_routed(STREAMS, ["haproxy"], STREAM_PORT)
+    clients = start_routed(["curl"], ["haproxy"], STREAM_PORT)
     vanish(site, clients, take_all(clients))
 
 
 @pytest.mark.long
 @with_streams
-def test_a_wait_beyond_the_time_outs_costs_no_place_and_no_lock(site, start_routed):
-    clients = start_routed(LIBRARIES, BALANCERS) + start_routed(STREAMS, BALANCERS, STREAM_PORT)
+def test_a_wait_beyond_the_time_outs_costs_no_place_and_no_lock(released_installed, site, start_routed):
+    clients = start_routed(LIBRARIES, BALANCERS) + start_routed(RELEASED_STREAMS, BALANCERS, STREAM_PORT)
     hold_many(clients, 1)
     web = site.webs[1]
     held = web.hold("a")

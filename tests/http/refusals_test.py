@@ -1,46 +1,41 @@
-"""No single server or proxy can make a client fall back to streams or give up its token, and a token can be replaced."""
+"""No single server or proxy can make a client give up its lease or its token, and a token can be replaced."""
 
 import shutil
 
 import pytest
 
 import harness as h
-from client_drivers import (LIBRARIES, SESSIONS, STREAM_LIBRARIES, VARIANTS, Driver, expect_all, in_parallel,
-                            take_all)
-from http_faults import STEADY, set_token, start_refuser
+from client_drivers import LIBRARIES, SESSIONS, Driver, expect_all, in_parallel, take_all
+from http_faults import STEADY, UNKNOWN_PATH, set_token, start_refuser
 from lock_api import certify, tls_options
 
 NEW_TOKEN = "another-token-0123456789"
-TOO_OLD = 404, b'{"error":"not_found","message":"this path does not exist"}'
 TOO_LONG = 422, b'{"error":"unsupported","message":"the lease is too long"}'
 
 
-@pytest.mark.parametrize("response", [(404, b"404 page not found"), (422, b'{"error":"Unprocessable"}'), TOO_OLD, TOO_LONG])
-def test_a_client_asks_the_other_servers_before_it_falls_back(response, start_clients, node, web, stack):
+@pytest.mark.parametrize("response", [(404, b"404 page not found"), (422, b'{"error":"Unprocessable"}'), UNKNOWN_PATH,
+                                      TOO_LONG])
+def test_a_client_asks_the_other_servers_before_it_accepts_a_refusal(response, start_clients, node, web, stack):
     clients = start_clients(LIBRARIES, start_refuser(stack, *response), web.url)
     take_all(clients)
-    expect_all(clients, "false", "streams")
     assert all("renewed_seconds_ago" in node.answer(1, "show", client.name)["holders"][0] for client in clients)
+
+
+def test_a_server_without_sessions_is_refused_with_the_remedy(start_clients, stack):
+    clients = start_clients(LIBRARIES, start_refuser(stack, *UNKNOWN_PATH))
+    expect_all(clients, "error unsupported", "take", "exclusive", "a", "forever", "-")
+    for client in clients:
+        assert "update lockd-web if it is older than version 0.11.0" in client.ask("message"), client.name
 
 
 def test_a_404_of_a_proxy_is_an_outage(start_clients, stack):
     clients = start_clients(LIBRARIES, start_refuser(stack, 404, b"404 page not found"))
     expect_all(clients, "error unavailable", "take", "exclusive", "a", 0, "-")
-    expect_all(clients, "false", "streams")
-
-
-@pytest.mark.timed
-def test_a_program_can_find_out_that_it_uses_streams(start_clients, start_cluster, start_web):
-    clients = start_clients(STREAM_LIBRARIES, start_web(start_cluster(1, {"timing": {"lease_ms": 6000}})).url)
-    expect_all(clients, "false", "streams")
-    take_all(clients)
-    expect_all(clients, "true", "streams")
-    h.wait_until(lambda: all("streams_in_use" in client.ask("events") for client in clients), "the fallback is reported")
 
 
 def test_a_token_is_refused_only_if_no_server_accepts_it(start_clients, node, web, start_web):
     second = start_web(node)
-    clients = start_clients(VARIANTS, web.url, second.url)
+    clients = start_clients(SESSIONS, web.url, second.url)
     take_all(clients)
     set_token(web, NEW_TOKEN)
     for words, answer in ((("once", "{} job", 0), "true"), (("leader", "e"), "none"), (("barrier", "{}", 1, "v", 60_000), "0 v")):
@@ -56,7 +51,7 @@ def test_a_token_is_refused_only_if_no_server_accepts_it(start_clients, node, we
 @pytest.mark.timed
 def test_a_holder_keeps_its_lock_with_a_new_token(start_clients, start_cluster, start_web):
     web = start_web(start_cluster(1, STEADY))
-    clients = start_clients(VARIANTS, web.url)
+    clients = start_clients(SESSIONS, web.url)
     take_all(clients)
     set_token(web, NEW_TOKEN)
     expect_all(clients, "ok", "token", NEW_TOKEN)

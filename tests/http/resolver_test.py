@@ -8,7 +8,7 @@ import pytest
 
 import harness as h
 from agent_site import NEW_KEY, openssl
-from client_drivers import SESSIONS, VARIANTS, Driver, expect_all, in_parallel, take_all
+from client_drivers import SESSIONS, Driver, expect_all, in_parallel, take_all
 from lock_api import tls_options
 from name_server import NAME, NameServer, TlsRecorder
 
@@ -59,13 +59,12 @@ def scene(all_installed, namespace, tmp_path, start_cluster, stack, start_web, s
 @pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
 def test_a_client_reconnects_to_a_remembered_address_while_the_name_server_is_silent(tls, scene):
     scene.names.addresses = ADDRESSES[:1]
-    web, clients = scene.serve(ADDRESSES[0], tls), scene.clients(VARIANTS, tls)
-    sessions = [client for client in clients if client.name in SESSIONS]
+    web, clients = scene.serve(ADDRESSES[0], tls), scene.clients(SESSIONS, tls)
     take_all(clients)
     scene.names.silent = True
     web.process.stop()
     web.start()
-    in_parallel(Driver.outlive_deadline, sessions)
+    in_parallel(Driver.outlive_deadline, clients)
     for client in clients:
         assert client.take(f"{client.name} again").isdigit(), client.name
 
@@ -73,15 +72,14 @@ def test_a_client_reconnects_to_a_remembered_address_while_the_name_server_is_si
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "frozen"])
 def test_each_address_of_a_name_is_a_server(number, scene):
     scene.names.addresses = ADDRESSES
-    webs, clients = [scene.serve(address) for address in ADDRESSES], scene.clients(VARIANTS)
-    sessions = [client for client in clients if client.name in SESSIONS]
-    take_all(sessions)
+    webs, clients = [scene.serve(address) for address in ADDRESSES], scene.clients(SESSIONS)
+    take_all(clients)
     scene.names.silent = True
     for web in webs[:2]:
         web.process.send_signal(number)
-        in_parallel(Driver.await_renewal, sessions)
-    h.wait_until(lambda: all("server_changed" in client.ask("events") for client in sessions), "all clients have moved")
-    expect_all(sessions, "ok", "release")
+        in_parallel(Driver.await_renewal, clients)
+    h.wait_until(lambda: all("server_changed" in client.ask("events") for client in clients), "all clients have moved")
+    expect_all(clients, "ok", "release")
     scene.names.silent = False
     take_all(clients)
 
@@ -89,17 +87,16 @@ def test_each_address_of_a_name_is_a_server(number, scene):
 def test_a_client_follows_a_name_and_sends_nothing_to_a_wrong_certificate_at_its_old_address(scene):
     old, new, _ = ADDRESSES
     scene.names.addresses = [old]
-    first, _, clients = scene.serve(old), scene.serve(new), scene.clients(VARIANTS)
-    sessions = [client for client in clients if client.name in SESSIONS]
+    first, _, clients = scene.serve(old), scene.serve(new), scene.clients(SESSIONS)
     take_all(clients)
-    in_parallel(Driver.await_renewal, sessions)
+    in_parallel(Driver.await_renewal, clients)
     scene.certify("other", f"DNS:other.test,IP:{old}")
     first.process.stop()
     impostor = scene.record(old, "other")
     expect_all(clients, "error unavailable", "leader", "e")
     scene.names.addresses = [new]
-    in_parallel(Driver.outlive_deadline, sessions)
-    expect_all(sessions, "ok", "release")
+    in_parallel(Driver.outlive_deadline, clients)
+    expect_all(clients, "ok", "release")
     expect_all(clients, "none", "leader", "e")
     assert set(impostor.names) == {NAME} and impostor.requests == []
 
@@ -107,9 +104,9 @@ def test_a_client_follows_a_name_and_sends_nothing_to_a_wrong_certificate_at_its
 def test_sni_and_host_have_the_name_of_the_url(scene):
     scene.names.addresses = ADDRESSES[:2]
     recorders = [scene.record(address, "server") for address in ADDRESSES[:2]]
-    expect_all(scene.clients(VARIANTS), "error unavailable", "take", "exclusive", "a", 0, "-")
+    expect_all(scene.clients(SESSIONS), "error unavailable", "take", "exclusive", "a", 0, "-")
     for recorder in recorders:
-        assert set(recorder.names) == {NAME} and len(recorder.requests) >= len(VARIANTS)
+        assert set(recorder.names) == {NAME} and len(recorder.requests) >= len(SESSIONS)
         assert all(f"\r\nHost: {NAME}:{PORT}\r\n".encode() in request for request in recorder.requests)
 
 

@@ -5,8 +5,7 @@ import time
 import pytest
 
 import harness as h
-from client_drivers import VARIANTS, expect_all, take_all
-from client_packages import RELEASE
+from client_drivers import SESSIONS, expect_all, take_all
 from http_faults import TIMING
 from lock_api import Session, lock, release
 from retention_site import SPACE, causes, fate, retain
@@ -43,37 +42,24 @@ def test_a_release_in_time_frees_the_lock_unless_it_reports_a_loss(node, web, lo
     assert Session(web).outcomes(lock(1, "batch", "once", lockspace=SPACE)) == ["retry" if lost else "granted"]
 
 
-def test_the_released_server_is_refused(node, start_web, tmp_path):
-    (tmp_path / "tools").mkdir()
-    (tmp_path / "tools/lockd-web").symlink_to(h.released_file(RELEASE, "lockd-web"))
-    web = start_web(node, build=tmp_path)
-    earlier = web.hold("earlier", lockspace=SPACE)
-    retain(node)
-    refused = web.take("later", lockspace=SPACE)
-    assert refused.refusal == (403, "denied") and "too old" in refused.first["message"]
-    assert web.release(web.hold("elsewhere")) and web.release(earlier)
-    assert causes(node, "earlier") == {"earlier": "lost"}
-
-
 @pytest.mark.timed
 @pytest.mark.long
 def test_our_clients_report_their_losses(start_driver, start_cluster, start_web, start_proxy):
     cluster = start_cluster(1, TIMING)
     retain(cluster)
     web = start_web(cluster)
-    clients, proxies = [start_driver(name) for name in VARIANTS], [start_proxy(web) for _ in VARIANTS]
+    clients, proxies = [start_driver(name) for name in SESSIONS], [start_proxy(web) for _ in SESSIONS]
     for client, proxy in zip(clients, proxies):
         client.connect(proxy.url, lockspace=SPACE)
     take_all(clients)
     expect_all(clients, "ok", "release")
-    assert causes(cluster, *VARIANTS) == dict.fromkeys(VARIANTS, "free")
+    assert causes(cluster, *SESSIONS) == dict.fromkeys(SESSIONS, "free")
 
     take_all(clients)
     cluster.pause(1)
     for client, proxy in zip(clients, proxies):
         client.last_deadline()
         client.send("release")
-        report = b'"lost":true' if client.name.endswith("sessions") else b"?lost=true"
-        h.wait_until(lambda: any(report in data for _, data in proxy.requests), f"{client.name} reports its loss")
+        h.wait_until(lambda: any(b'"lost":true' in data for _, data in proxy.requests), f"{client.name} reports its loss")
     cluster.resume(1)
-    assert causes(cluster, *VARIANTS) == dict.fromkeys(VARIANTS, "lost")
+    assert causes(cluster, *SESSIONS) == dict.fromkeys(SESSIONS, "lost")

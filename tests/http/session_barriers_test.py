@@ -92,19 +92,3 @@ def test_leaders_and_arrivals_outlast_their_node(start_cluster, start_web, fault
     assert session.outcomes(arrive(2, "b", 2, "early"), arrive(3, "b", 2, "late")) == ["granted"] * 2
     assert outcome(session, 2).first == {"index": 0, "values": ["early", "late"]}
     assert h.wait_until(lambda: other.send("GET", "/v1/leader?name=a").first.get("value"), "the leader is known") == "one"
-
-
-def test_they_begin_when_the_last_old_node_is_updated(start_cluster, start_web):
-    cluster = start_cluster()
-    cluster.versions[3] = h.released("734578d")
-    cluster.found((1, 2, 3))
-    webs = [start_web(cluster, socket=cluster.socket(node)) for node in (1, 3)]
-    for web in webs:
-        await_format(cluster, web)
-        assert Session(web).outcomes(campaign(1, "a", "v"), arrive(2, "b", 1), lock(3, "c", mode="shared")) == [
-            "unsupported", "unsupported", "granted"]
-    cluster.stop(3)
-    del cluster.versions[3]
-    cluster.start(3)
-    for web in webs:
-        h.wait_until(lambda: Session(web).outcomes(arrive(1, "b", 1)) == ["granted"], "the cluster has the new format")

@@ -364,19 +364,3 @@ def test_a_cold_start_ends_sessions_and_skips_no_job(start_cluster, start_web):
 
     h.wait_until(is_decided, "the old leases have expired")
     assert int(results[-1]["token"]) > int(token)
-
-
-def test_sessions_begin_when_the_last_old_node_is_updated(start_cluster, start_web):
-    cluster = start_cluster()
-    cluster.versions[3] = h.released("c52185b")
-    cluster.found((1, 2, 3))
-    webs = [start_web(cluster, socket=cluster.socket(node)) for node in (1, 3)]
-    for web in webs:
-        assert web.release(web.hold("a"))
-        assert web.send("POST", "/v1/sessions").refusal == UNSUPPORTED
-        h.wait_until(lambda: web.send("GET", "/health/ready").raw.status == 200, "the server is ready for streams")
-    cluster.stop(3)
-    del cluster.versions[3]
-    cluster.start(3)
-    for web in webs:
-        await_sessions(cluster, web)

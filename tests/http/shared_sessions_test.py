@@ -1,4 +1,4 @@
-"""Candidates and barrier participants share their client's session, and work without it on older clusters and servers."""
+"""Candidates and barrier participants share their client's session."""
 
 import http.client
 import http.server
@@ -8,8 +8,8 @@ import threading
 import pytest
 
 import harness as h
-from client_drivers import LIBRARIES, RELEASED, SESSIONS, expect_all
-from driver_slots import FIRST_WITH_SESSIONS, Slot, released_server
+from client_drivers import LIBRARIES, RELEASED, RELEASED_STREAMS, SESSIONS, Driver, expect_all, in_parallel, take_all
+from driver_slots import Slot, released_server
 from http_faults import STEADY, revoke
 from lock_api import Response, await_queue
 
@@ -41,12 +41,6 @@ def complete_barrier(client, web, name):
 
 def count_requests(proxy, text):
     return sum(data.count(text) for _, data in proxy.requests)
-
-
-@pytest.fixture
-def start_old_web(start_web, tmp_path):
-    build = released_server(tmp_path)
-    return lambda cluster: start_web(cluster, build=build)
 
 
 # ---- One session ----
@@ -251,10 +245,10 @@ def test_revoking_a_leader_ends_its_whole_session(name, place, start_driver, sta
     assert other.hold("own") and client.ask("barrier", "b", 1, "again", "forever") == "0 again"
 
 
-# ---- Older programs ----
+# ---- Other releases ----
 
-def test_released_programs_see_the_value_of_a_leader(start_clients, node, web, start_old_web):
-    old_web, lockctl = start_old_web(node), h.released_file(FIRST_WITH_SESSIONS, "lockctl")
+def test_released_programs_see_the_value_of_a_leader(start_clients, node, web, start_web, tmp_path):
+    old_web, lockctl = start_web(node, build=released_server(tmp_path)), h.released_file(h.LAST_RELEASE, "lockctl")
     observers = start_clients(RELEASED, web.url)
     for client in start_clients(SESSIONS, web.url, DRIVER_LABEL="the label"):
         own, token = client.take(f"{client.name} lock"), client.take(client.name, "leader", argument="wert ü")
@@ -265,62 +259,44 @@ def test_released_programs_see_the_value_of_a_leader(start_clients, node, web, s
 
 
 @pytest.mark.timed
-@pytest.mark.parametrize("old", ["format", "daemon", "server"])
-def test_elections_and_barriers_work_with_version_0_10_0(old, start_cluster, start_web, start_old_web, start_clients):
+@pytest.mark.parametrize("released", ["clients", "server", "server and daemon"])
+def test_locks_elections_and_barriers_work_with_the_last_release(released, start_cluster, start_web, start_clients, tmp_path):
     cluster = start_cluster(0, STEADY)
-    if old != "server":
-        cluster.versions[2] = h.released(FIRST_WITH_SESSIONS)
-    cluster.found([1, 2])
-    web = start_old_web(cluster) if old == "server" else start_web(cluster, socket=cluster.socket(2 if old == "daemon" else 1))
+    if "daemon" in released:
+        cluster.versions[1] = h.released(h.LAST_RELEASE)
+    cluster.found([1])
+    web = start_web(cluster, build=released_server(tmp_path) if "server" in released else h.BUILD)
     h.wait_until(lambda: web.send("POST", "/v1/sessions", {}).raw.status == 200, "the cluster grants sessions")
-    for client in start_clients(LIBRARIES, web.url):
+    clients = start_clients(RELEASED + RELEASED_STREAMS if released == "clients" else LIBRARIES, web.url)
+    take_all(clients)
+    in_parallel(Driver.await_renewal, clients)
+    expect_all(clients, "ok", "release")
+    for client in clients:
         name = client.name
+        assert [client.ask("once", f"{name} job", 600_000) for _ in range(2)] == ["true", "false"]
         token = client.take(name, "leader", argument="first")
-        assert client.ask("leader", name) == f"{token} first"
+        assert [client.ask("leader", name), client.ask("holders", name)] == [f"{token} first", f"{token} exclusive first"]
         assert client.take(name, "leader", 0, "second") == "error busy"
-        assert [client.ask("release"), client.ask("streams")] == ["ok", "false"]
-        if name == "python":  # It has barriers only in sessions.
-            assert client.ask("barrier", name, 1, "first", "forever") == "error unsupported"
-            continue
+        assert client.ask("release") == "ok"
         assert client.ask("barrier", name, 2, "impatient", 50) == "error timeout"
         begin_barrier(client, cluster, name)
         complete_barrier(client, web, name)
 
 
-@pytest.mark.parametrize("name", [name for name in SESSIONS if name != "python-sessions"])
-def test_a_barrier_works_although_the_cluster_refuses_the_lease(name, start_cluster, start_web, start_clients):
-    [client] = start_clients([name], start_web(start_cluster(1)).url, DRIVER_LEASE_MS=3_600_000)
-    assert [client.take("a"), client.ask("barrier", "b", 1, "v", "forever")] == ["error unsupported", "0 v"]
-
-
-@each_client
-def test_an_arrival_that_may_have_been_counted_is_not_repeated_at_an_older_server(name, start_clients, node, web, start_old_web,
-                                                                                  start_proxy):
-    proxy, old_proxy = start_proxy(web), start_proxy(start_old_web(node))
-    [client] = start_clients([name], proxy.url, old_proxy.url)
-    assert client.take("own").isdigit()
-    other = web.take("b", "barriers", parties=3)
-    await_arrivals(node, "b", 1)
-    proxy.lose_next, proxy.refuses = b'"waiting"', True
-    assert client.ask("barrier", "b", 3, "me", "forever") == "error unavailable"
-    assert other.refusal == (409, "broken")
-    assert not count_requests(old_proxy, b"/v1/barriers")
-
-
 @pytest.mark.timed
 @each_client
-@pytest.mark.parametrize("ending", ["passes", "withdraws"])
-def test_a_participant_that_has_moved_to_an_older_server_finds_a_newer_one(name, ending, start_clients, node, web, start_web,
-                                                                           start_old_web, start_proxy):
-    first, old_proxy = start_web(node), start_proxy(start_old_web(node))
-    [client] = start_clients([name], first.url, old_proxy.url, web.url)
-    begin_barrier(client, node, "b", wait="forever" if ending == "passes" else 2500)
-    assert client.take("own").isdigit()  # The arrival has then been answered.
-    first.process.stop(signal.SIGKILL)
-    h.wait_until(lambda: count_requests(old_proxy, b"/events"), "the client polls at the older server")
-    if ending == "passes":
-        complete_barrier(client, web, "b")
-    else:
-        assert client.ask("result") == "error timeout"
-        await_arrivals(node, "b", 0)
-    assert count_requests(old_proxy, b"/barriers/" if ending == "passes" else b'"withdraw"')
+def test_an_outdated_server_refuses_elections_and_barriers_with_the_remedy(name, start_cluster, start_web, start_clients,
+                                                                           tmp_path):
+    cluster = start_cluster(0, STEADY)
+    cluster.versions[1] = h.released(h.OUTDATED_RELEASE)
+    cluster.found([1])
+    [client] = start_clients([name], start_web(cluster, build=released_server(tmp_path, h.OUTDATED_RELEASE)).url)
+    for words in (("take", "leader", "e", "forever", "me"), ("barrier", "b", 1, "v", "forever")):
+        assert client.ask(*words) == "error unsupported"
+        assert "update lockd-web if it is older than version 0.11.0" in client.ask("message")
+
+
+@each_client
+def test_a_barrier_fails_if_the_cluster_refuses_the_lease(name, start_cluster, start_web, start_clients):
+    [client] = start_clients([name], start_web(start_cluster(1)).url, DRIVER_LEASE_MS=600_000)
+    assert client.ask("barrier", "b", 1, "v", "forever") == "error unsupported" and "lease_max_ms" in client.ask("message")

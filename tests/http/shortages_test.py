@@ -8,7 +8,7 @@ import signal
 import pytest
 
 import harness as h
-from client_drivers import LIBRARIES, SESSIONS, VARIANTS, Driver, expect_all, in_parallel, take_all
+from client_drivers import LIBRARIES, SESSIONS, Driver, expect_all, in_parallel, take_all
 from http_faults import STEADY, TIMING
 
 pytestmark = pytest.mark.timed
@@ -64,7 +64,7 @@ def thread_limit(tmp_path):
 def test_without_new_threads_locks_are_renewed_released_and_signalled(thread_limit, start_clients, start_cluster, start_web):
     flag, variables = thread_limit
     web = start_web(start_cluster(1, STEADY))
-    clients = start_clients([name for name in VARIANTS if not name.startswith("go")], web.url, **variables)
+    clients = start_clients([name for name in SESSIONS if not name.startswith("go")], web.url, **variables)
     take_all(clients)
     flag.touch()
     in_parallel(Driver.outlive_deadline, clients)
@@ -85,7 +85,7 @@ def test_the_event_loop_of_node_renews_until_a_new_thread_runs(thread_limit, sta
     flag.touch()
     take_all([client])
     client.outlive_deadline()
-    assert client.ask("streams") == client.ask("has-thread") == "false"
+    assert client.ask("has-thread") == "false"
     flag.unlink()
     h.wait_until(lambda: client.ask("has-thread") == "true", "the thread starts")
     assert client.ask("kill-thread") == "ok"
@@ -96,7 +96,7 @@ def test_the_event_loop_of_node_renews_until_a_new_thread_runs(thread_limit, sta
 @only("java")
 def test_java_survives_a_full_heap_and_signals_a_loss_without_memory(start_clients, start_cluster, start_web):
     web = start_web(start_cluster(1, MEDIUM_LEASE))
-    clients = start_clients(["java-sessions", "java-streams"], web.url, **SMALL_JVM)
+    clients = start_clients(["java-sessions"], web.url, **SMALL_JVM)
     take_all(clients)
     expect_all(clients, "ok", "fill-heap", 3000)
     in_parallel(Driver.await_renewal, clients)
@@ -116,9 +116,8 @@ def test_java_signals_a_maximum_hold_with_a_full_heap_and_then_releases_the_lock
 
 
 @only("java")
-@pytest.mark.parametrize("name", ["java-sessions", "java-streams"])
-def test_java_leaves_no_lock_behind_at_whatever_step_memory_runs_out(name, start_clients, node, web, seed):
-    [client] = start_clients([name], web.url, **SMALL_JVM)
+def test_java_leaves_no_lock_behind_at_whatever_step_memory_runs_out(start_clients, node, web, seed):
+    [client] = start_clients(["java-sessions"], web.url, **SMALL_JVM)
     take_all([client])
     assert int(client.ask("churn", 20, seed)) > 0, "some calls run out of memory"
     h.wait_until(lambda: node.status(1)["locks"] == 1, "only the open lock remains")

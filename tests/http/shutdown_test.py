@@ -5,11 +5,11 @@ import signal
 import pytest
 
 import harness as h
-from client_drivers import FULL_VARIANTS, VARIANTS
+from client_drivers import HTTP_ONLY_SESSIONS, SESSIONS
 from lock_api import await_queue
 
 
-@pytest.mark.parametrize("name", FULL_VARIANTS)
+@pytest.mark.parametrize("name", HTTP_ONLY_SESSIONS)
 def test_a_shutdown_ends_the_waits_and_lets_the_holders_finish(name, start_clients, node, web):
     [client] = start_clients([name], web.url)
     taken = web.hold("taken")
@@ -26,14 +26,14 @@ def test_a_shutdown_ends_the_waits_and_lets_the_holders_finish(name, start_clien
     assert web.release(taken)
 
 
-@pytest.mark.parametrize("name", VARIANTS)
+@pytest.mark.parametrize("name", SESSIONS)
 def test_a_program_that_exits_after_a_shutdown_is_not_elected(name, start_clients, node, web, start_proxy):
     proxy = start_proxy(web)
     [client] = start_clients([name], proxy.url)
     leader = web.hold("e", path="leader/campaign", value="first")
     assert client.ask("begin", "leader", "e") == "ok"
     await_queue(node, "e", 1)
-    proxy.stall_next = b'"release"' if name.endswith("sessions") else b"DELETE /v1/holds"
+    proxy.stall_next = b'"release"'
     assert client.ask("shutdown", 60_000) == "ok"
     client.signal(signal.SIGKILL)
     assert proxy.stall_next is None, "the first withdrawal is lost"
@@ -41,11 +41,11 @@ def test_a_program_that_exits_after_a_shutdown_is_not_elected(name, start_client
     web.hold("e", wait_ms=0)
 
 
-@pytest.mark.parametrize("name", FULL_VARIANTS)
+@pytest.mark.parametrize("name", HTTP_ONLY_SESSIONS)
 def test_a_job_whose_minimum_hold_is_being_set_is_not_given_up(name, start_clients, web, start_proxy):
     proxy = start_proxy(web)
     [client] = start_clients([name], proxy.url)
-    proxy.stall_next = b'"keep"' if name.endswith("sessions") else b"/keep"
+    proxy.stall_next = b'"keep"'
     assert client.ask("begin", "once", "job") == "ok"
     h.wait_until(lambda: proxy.stall_next is None, "the client asks for the minimum hold")
     assert client.ask("shutdown", 1) == "error timeout"

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import harness as h
-from client_drivers import STREAM_LIBRARIES
+from client_drivers import HTTP_ONLY_LIBRARIES
 from client_packages import BUILD_SECONDS, SOURCES, VERSION, go, require_go
 
 GO_VARIABLES = {"GOCACHE": os.path.join(h.BUILD, "go-cache"), "CGO_ENABLED": "0", "GOPROXY": "off", "GOFLAGS": "-buildvcs=false"}
@@ -60,7 +60,7 @@ def exported(tmp_path):
         yield dict([daemon.stdout.readline().strip().split("=") for _ in range(3)][1:])
 
 
-@pytest.mark.parametrize("language", STREAM_LIBRARIES)
+@pytest.mark.parametrize("language", HTTP_ONLY_LIBRARIES)
 def test_two_copies_of_the_first_program_take_turns(language, project, exported):
     output = h.call("sh", "-c", commands(section(language, "Take a lock")), cwd=project,
                     env=os.environ | GO_VARIABLES | exported, timeout=BUILD_SECONDS)
@@ -68,7 +68,7 @@ def test_two_copies_of_the_first_program_take_turns(language, project, exported)
     assert turns and int(turns[1]) < int(turns[2]), output
 
 
-@pytest.mark.parametrize("language", [language for language in STREAM_LIBRARIES if language != "java"])  # Java's needs JUnit.
+@pytest.mark.parametrize("language", [language for language in HTTP_ONLY_LIBRARIES if language != "java"])  # Java's needs JUnit.
 def test_the_unit_test_passes_without_a_server(language, project):
     text = section(language, "Test without a server")
     save_program(text, project)

@@ -166,7 +166,6 @@ final class Driver {
   private static Ringlock connect(String[] words) throws Exception {
     var builder = Ringlock.builder().lockspace(words[3]);
     builder.onEvent(Driver::onEvent);
-    builder.streams("1".equals(System.getenv("DRIVER_STREAMS")));
     builder.label(System.getenv().getOrDefault("DRIVER_LABEL", ""));
     String lease = System.getenv().getOrDefault("DRIVER_LEASE_MS", "");
     if (!lease.isEmpty()) {
@@ -188,16 +187,15 @@ final class Driver {
     Thread caller = Thread.currentThread();
     var finished = new CountDownLatch(1);
     var alarm =
-        CompletableFuture.runAsync(
-            () -> {
-              try {
-                if (!finished.await(millis, TimeUnit.MILLISECONDS)) {
-                  caller.interrupt();
-                }
-              } catch (InterruptedException e) {
-                throw new IllegalStateException(e);
-              }
-            });
+        CompletableFuture.runAsync(() -> {
+          try {
+            if (!finished.await(millis, TimeUnit.MILLISECONDS)) {
+              caller.interrupt();
+            }
+          } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+          }
+        });
     try {
       return take(client.exclusive(name), "forever");
     } catch (InterruptedException e) {
@@ -228,11 +226,10 @@ final class Driver {
     List<Callable<Lock>> tasks = new ArrayList<>();
     for (int i = 0; i < count; i++) {
       String name = prefix + i;
-      tasks.add(
-          () ->
-              wait.equals("forever")
-                  ? client.lock(name)
-                  : client.exclusive(name).tryAcquire(millis(wait)).orElseThrow());
+      tasks.add(() ->
+          wait.equals("forever")
+              ? client.lock(name)
+              : client.exclusive(name).tryAcquire(millis(wait)).orElseThrow());
     }
     List<Lock> granted = concurrently(tasks);
     MANY.addAll(granted);
@@ -413,8 +410,6 @@ final class Driver {
             .orElse("none");
       case "events":
         return String.join(",", EVENTS);
-      case "streams":
-        return client.usesStreams();
       case "token":
         client.setToken(words[1]);
         return "ok";

@@ -204,7 +204,7 @@ func (s *slot) run(w []string) (result any, err error) {
 			config.Token, config.TLS = "", &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
 			config.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(w[4] + "/ca.pem")))
 		}
-		config.Streams, config.Label = os.Getenv("DRIVER_STREAMS") == "1", os.Getenv("DRIVER_LABEL")
+		config.Label = os.Getenv("DRIVER_LABEL")
 		if lease := os.Getenv("DRIVER_LEASE_MS"); lease != "" {
 			config.Lease = milliseconds(lease)
 		}
@@ -231,8 +231,6 @@ func (s *slot) run(w []string) (result any, err error) {
 		})
 		sort.Strings(kinds)
 		return strings.Join(kinds, ","), nil
-	case "streams":
-		return client.UsesStreams(), nil
 	case "token":
 		err = client.SetToken(w[1])
 	case "begin":
@@ -328,8 +326,7 @@ func (s *slot) answer(words []string) any {
 		return <-s.result
 	}
 	result, err := s.run(words)
-	var refusal *ringlock.Error
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*ringlock.Error](err); ok {
 		fmt.Fprintln(os.Stderr, err)
 		message.Store(err.Error())
 		return "error " + refusal.Code

@@ -79,10 +79,9 @@ const commandsOf = (slot) => ({
   },
   connect(urls, token, lockspace, folder) {
     const credentials = token === "certificate" ? { tls: tlsIn(folder) } : { token };
-    const { DRIVER_STREAMS, DRIVER_LEASE_MS, DRIVER_LABEL } = process.env;
+    const { DRIVER_LEASE_MS, DRIVER_LABEL } = process.env;
     const options = {
       lockspace,
-      streams: DRIVER_STREAMS === "1",
       leaseMs: DRIVER_LEASE_MS ? Number(DRIVER_LEASE_MS) : undefined,
       label: DRIVER_LABEL,
       onEvent,
@@ -147,7 +146,6 @@ const commandsOf = (slot) => ({
     return code === "lost" ? `${reason} ${cause?.message}` : "none";
   },
   events: () => [...events].sort(),
-  streams: () => slot.client.usesStreams,
   token: (token) => slot.client.setToken(token),
   tls: (folder) => slot.client.setTls(tlsIn(folder)),
   begin(kind, name) {

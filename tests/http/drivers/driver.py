@@ -173,9 +173,6 @@ class Slot:
     def do_events(self) -> str:
         return ",".join(sorted(events))
 
-    def do_streams(self) -> bool:
-        return False
-
     def do_token(self, token: str) -> None:
         self.client.set_token(token)
 

@@ -23,7 +23,10 @@ import ringlock.Ringlock;
 import ringlock.RinglockException;
 import ringlock.StandIn;
 
-/** The Java side of ../java_test.py. The arguments are the name of a method and of a mode. */
+/**
+ * The Java side of ../java_test.py. The arguments are the name of a method, and "cluster" or
+ * "stand-in".
+ */
 final class Cases {
   private static final Scanner INPUT = new Scanner(System.in);
   private static final StandIn STAND_IN = new StandIn();
@@ -95,19 +98,14 @@ final class Cases {
     print(isInterrupted());
   }
 
-  static void pausedJob() throws Exception {
-    print(client.once("job", Duration.ofHours(1), lock -> print(lock.validFor().isZero())));
-  }
-
   static void blockedPool() throws Exception {
     var blocked = new CountDownLatch(ForkJoinPool.getCommonPoolParallelism());
     for (int i = 0; i < ForkJoinPool.getCommonPoolParallelism(); i++) {
       ForkJoinPool.commonPool()
-          .execute(
-              () -> {
-                blocked.countDown();
-                new Semaphore(0).acquireUninterruptibly();
-              });
+          .execute(() -> {
+            blocked.countDown();
+            new Semaphore(0).acquireUninterruptibly();
+          });
     }
     blocked.await();
     client.lock("a").close();
@@ -128,11 +126,10 @@ final class Cases {
     var called = new CountDownLatch(1);
     Lock lock = client.exclusive("a").notifyWhenWanted().acquire();
     lock.wanted()
-        .thenRun(
-            () -> {
-              called.countDown();
-              new Semaphore(0).acquireUninterruptibly();
-            });
+        .thenRun(() -> {
+          called.countDown();
+          new Semaphore(0).acquireUninterruptibly();
+        });
     var waiter = inThread(() -> client.lock("a"));
     called.await();
     lock.close();
@@ -145,11 +142,10 @@ final class Cases {
     final var candidate = inThread(() -> client.election("taken").candidate("me").acquire());
     final var participant = inThread(() -> client.barrier("b", 2).await(""));
     final var watcher =
-        inThread(
-            () -> {
-              client.election("e").watch(leader -> {});
-              return null;
-            });
+        inThread(() -> {
+          client.election("e").watch(leader -> {});
+          return null;
+        });
     awaitTest();
     client.close();
     client.close();
@@ -194,13 +190,10 @@ final class Cases {
   static void watchAndBarrier() throws Exception {
     var seen = new LinkedBlockingQueue<String>();
     final var watcher =
-        inThread(
-            () -> {
-              client
-                  .election("e")
-                  .watch(leader -> seen.add(leader.map(Leader::value).orElse("none")));
-              return null;
-            });
+        inThread(() -> {
+          client.election("e").watch(leader -> seen.add(leader.map(Leader::value).orElse("none")));
+          return null;
+        });
     String before = seen.take();
     Lock lock = client.election("e").candidate("me").acquire();
     String during = seen.take();
@@ -219,12 +212,11 @@ final class Cases {
   static void interruptedParticipant() throws Exception {
     Thread main = Thread.currentThread();
     final var other = inThread(() -> client.barrier("b", 3).await(""));
-    inThread(
-        () -> {
-          awaitTest();
-          main.interrupt();
-          return null;
-        });
+    inThread(() -> {
+      awaitTest();
+      main.interrupt();
+      return null;
+    });
     print(outcome(() -> client.barrier("b", 3).await("")), other.get());
   }
 
@@ -258,12 +250,11 @@ final class Cases {
       print(holder.token() == locks.token("a"), holder.shared(), "" + holder.caller(), isRecent);
     }
     String hung =
-        outcome(
-            () -> {
-              try (LockSet locks = request.maxHold(Duration.ofMillis(50)).acquire()) {
-                return locks.interruptOnLoss().lost().toCompletableFuture().join();
-              }
-            });
+        outcome(() -> {
+          try (LockSet locks = request.maxHold(Duration.ofMillis(50)).acquire()) {
+            return locks.interruptOnLoss().lost().toCompletableFuture().join();
+          }
+        });
     print(hung, isInterrupted());
   }
 
@@ -300,7 +291,7 @@ final class Cases {
   }
 
   public static void main(String[] args) throws Exception {
-    builder = Ringlock.builder().streams(args[1].equals("streams"));
+    builder = Ringlock.builder();
     builder.lease(Duration.ofMillis(Long.getLong("lease")));
     client = args[1].equals("stand-in") ? STAND_IN.client() : builder.build();
     Cases.class.getDeclaredMethod(args[0]).invoke(null);
