@@ -9,6 +9,8 @@ ringlock_library(lockd_state MUTABLE COUNTED
     members/neighbours.cc
     members/notice.cc
     members/relatives.cc
+    migrate/format1_record.cc
+    migrate/migration.cc
     record/epoch.cc
     record/record.cc
     record/set_codec.cc
@@ -169,10 +171,10 @@ ringlock_library(lockd_shell
     shell/dev_gateway.cc
     shell/dev_node.cc
     shell/disk/disk_probe.cc
-    shell/disk/format1_proof.cc
     shell/disk/marked_file.cc
     shell/disk/note_folder.cc
     shell/disk/record_file.cc
+    shell/disk/record_migration.cc
     shell/disk/record_store.cc
     shell/disk/record_writer.cc
     shell/disk/ring_log_file.cc

@@ -8,6 +8,7 @@ namespace lockd {
 constexpr const char* kStoredAuthorityFile = "/agents.pem";
 constexpr const char* kStoredListenFile = "/agents.listen";
 constexpr const char* kPendingKeyFile = "/key.pending";
+constexpr const char* kRecordFile = "/record2";
 constexpr const char* kInheritanceFile = "/record.inherited";
 constexpr const char* kAncestryFile = "/ancestry";
 constexpr const char* kFormatHoldFile = "/format-hold";

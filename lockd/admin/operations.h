@@ -68,14 +68,12 @@ struct AdminReply {
   bool can_write_keys = false;
   bool refuses_agents = false;  // It is a witness, or is configured so.
   std::string authority;        // The public certificate, if the node admits agents.
-
-  // A daemon before version 0.10.0 sends none of these.
   std::string version{};
   base::Format newest_format = 0;
   bool holds_format = false;
   std::string inspection{};  // The encoded result of inspect or list_agents.
 
-  // It is empty if no lockd-web is running there, and before version 0.11.0.
+  // It is empty if no lockd-web is running there.
   std::optional<liblock::protocol::WebServer> web_server{};
 
   static void fields(auto& io, auto& v) {
@@ -85,16 +83,10 @@ struct AdminReply {
     io("can_write_keys", v.can_write_keys);
     io("refuses_agents", v.refuses_agents);
     io.text("authority", v.authority, AdminOperation::kAuthorityBytesMax);
-    if constexpr (requires { io.bytes().left(); }) {
-      if (io.bytes().left() == 0) return;
-    }
     io.text("version", v.version, kVersionBytesMax);
     io("newest_format", v.newest_format);
     io("holds_format", v.holds_format);
     io.text("inspection", v.inspection, kInspectionBytesMax);
-    if constexpr (requires { io.bytes().left(); }) {
-      if (io.bytes().left() == 0) return;
-    }
     io("web_server", v.web_server);
     io.skip();
   }

@@ -24,17 +24,17 @@ struct Legacy {
   bool new_uuid = false;
 };
 
+// The number of fencing tokens by which lost nodes may be ahead of a survivor's record.
+constexpr std::uint64_t kLostTokensMax = std::uint64_t{1} << 32U;
+
 // `old` is a survivor's record. `assumed` has the clock's ceiling and the node's own lease limit.
 inline Legacy recovered_legacy(const Record& old, const Legacy& assumed) {
   // The lost nodes may have gone on beyond this record. The clock allows for that only if their
   // tokens stayed below it.
-  constexpr std::uint64_t kHeadroom = std::uint64_t{1} << 32U;
-  const bool follows_clock = old.set != nullptr &&
-                             old.set->format >= feature::clock_tokens.format &&
-                             old.token_ceiling < assumed.token_ceiling;
+  const bool follows_clock = old.set != nullptr && old.token_ceiling < assumed.token_ceiling;
   Legacy legacy;
   legacy.token_ceiling =
-      std::max(assumed.token_ceiling, follows_clock ? 0 : old.token_ceiling + kHeadroom);
+      std::max(assumed.token_ceiling, follows_clock ? 0 : old.token_ceiling + kLostTokensMax);
   if (!MUTANT("recovery_skips_wait")) legacy.lease = std::max(assumed.lease, old.lease_max);
   return legacy;
 }

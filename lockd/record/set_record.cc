@@ -4,7 +4,6 @@
 #include <chrono>
 
 #include "base/check.h"
-#include "base/crc32c.h"
 #include "lockd/record/record.h"
 #include "lockd/record/set_codec.h"
 
@@ -12,8 +11,8 @@ namespace lockd {
 
 namespace {
 
-constexpr std::uint32_t kSetRecordMagic = 0x534b4c52;  // "RLKS"
-constexpr std::size_t kSetRecordHeadBytes = 4 + 2 + 4 + 4;
+// A record stores the drift if it has a set of this format or a later one.
+constexpr base::Format kFormatWithDrift = 12;
 
 void write_name(base::ByteWriter& out, const std::array<std::uint8_t, 16>& id) {
   for (const std::uint8_t byte : id) out.u8(byte);
@@ -27,15 +26,14 @@ std::array<std::uint8_t, 16> read_name(base::ByteReader& in) {
 
 bool stores_drift(const Record& record) {
   const auto has_it = [](const MemberSetPtr& set) {
-    return set != nullptr && set->format >= feature::shared_drift.format;
+    return set != nullptr && set->format >= kFormatWithDrift;
   };
   return has_it(record.set) || std::ranges::any_of(record.attempts, [&](const Attempt& attempt) {
            return attempt.basis != nullptr && has_it(attempt.basis->set);
          });
 }
 
-// Leases are whole milliseconds, so the drift takes the six digits below. With a field of its own,
-// an older lockd that is started by mistake would take the record for damaged and discard its vote.
+// Leases are whole milliseconds, so the drift takes the six digits below.
 base::Duration lease_with_drift(const Record& record) {
   if (!stores_drift(record)) return record.lease_max;
   return std::chrono::ceil<std::chrono::milliseconds>(record.lease_max) +
@@ -79,28 +77,16 @@ base::Buffer encode_set_record(const Record& record, const FileMark& file) {
   CHECK(writer.sets() <= kRecordSetsMax);
   writer.finish(to);
 
-  // The length and the checksum stand in front: what lies behind is of older records.
-  base::Buffer slot;
-  base::ByteWriter head(slot);
-  head.u32(kSetRecordMagic);
-  head.u16(kFormatOfSets);
-  head.u32(static_cast<std::uint32_t>(body.size()));
-  head.u32(base::crc32c(body));
-  head.bytes(body);
+  base::Buffer slot = slot_with(body);
   CHECK(slot.size() <= kSetRecordSlotBytes);
   return slot;
 }
 
 std::optional<SetRecord> decode_set_record(base::Bytes slot) {
-  base::ByteReader head(slot);
-  const bool ours = head.u32() == kSetRecordMagic && head.u16() == kFormatOfSets;
-  const std::uint32_t length = head.u32();
-  const std::uint32_t checksum = head.u32();
-  if (!ours || head.failed() || length > slot.size() - kSetRecordHeadBytes) return std::nullopt;
-  const base::Bytes body = slot.subspan(kSetRecordHeadBytes, length);
-  if (base::crc32c(body) != checksum) return std::nullopt;
+  const std::optional<base::Bytes> body = body_of_slot(slot);
+  if (!body) return std::nullopt;
 
-  base::ByteReader in(body);
+  base::ByteReader in(*body);
   SetReader reader(in, kRecordSetsMax);
   SetRecord found;
   Record& record = found.record;

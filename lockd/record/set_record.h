@@ -1,4 +1,4 @@
-// The voting record from format 2 on: a file with two 64 KiB slots, of which a write touches only
+// How the voting record is stored: a file with two 64 KiB slots, of which a write touches only
 // the part that it needs. The record identifies its own file so that a copy can be detected,
 // because a copy lacks the promises that the original has made since [safety rule 41].
 #pragma once
@@ -12,11 +12,9 @@
 #include "base/bytes.h"
 #include "lockd/record/epoch.h"
 #include "lockd/record/record.h"
+#include "lockd/record/record_slot.h"
 
 namespace lockd {
-
-constexpr std::size_t kSetRecordSlotBytes = 65536;
-constexpr std::size_t kSetRecordFileBytes = 2 * kSetRecordSlotBytes;
 
 // Distinguishes a file from its copies: the inode, and the creation time in nanoseconds since 1970.
 struct FileMark {
@@ -35,7 +33,7 @@ struct SetRecord {
 base::Buffer encode_set_record(const Record& record, const FileMark& file);
 std::optional<SetRecord> decode_set_record(base::Bytes slot);
 
-// Like choose_record(), for a file with these slots.
+// Returns the valid record with the higher generation, or nothing if neither slot is valid.
 std::optional<SetRecord> choose_set_record(base::Bytes file);
 
 }  // namespace lockd

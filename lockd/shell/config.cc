@@ -18,7 +18,6 @@
 #include "evs/net/key_file.h"
 #include "lockd/shell/admin/node_secrets.h"
 #include "lockd/shell/config_table.h"
-#include "lockd/shell/disk/record_file.h"
 
 namespace lockd {
 
@@ -576,8 +575,8 @@ ReplicaConfig Config::replica() const {
   for (const NodeConfig& node : nodes) {
     replica.nodes.push_back({node.id, node.votes, node.witness, node.name});
   }
-  replica.reads = kReleasedFormat;
-  // A second link is for people to turn on: older versions took more addresses, and used one.
+  replica.reads = kNewestFormat;
+  // A second address in the file is not used until an administrator turns that link on.
   replica.addresses = {to_string(own().addresses.front())};
   replica.lease = lease;
   replica.lease_limit = lease_limit;

@@ -43,9 +43,10 @@ std::string inventory_of_tables(const toml::table& root, const std::string& path
   return lines;
 }
 
-// An attempt counts too, because it may have become active on other nodes.
+// An attempt counts too, because it may have become active on other nodes. The result is 0 if the
+// record names no member set.
 Format highest_format_in(const Record& record) {
-  Format format = record.set ? record.set->format : kFormatOfLists;
+  Format format = record.set ? record.set->format : 0;
   for (const Attempt& attempt : record.attempts) {
     if (attempt.basis && attempt.basis->set) format = std::max(format, attempt.basis->set->format);
   }
@@ -65,13 +66,13 @@ base::Result<std::string, std::string> inventory_of_configuration(const std::str
 base::Result<std::string, std::string> inventory_of_state(const Config& config) {
   std::string lines = "directory state " + config.state_dir + "\n";
   // Until a recovered cluster has formed, its settings are only in the inherited record.
-  for (const char* name : {"/record2", kInheritanceFile}) {
+  for (const char* name : {kRecordFile, kInheritanceFile}) {
     const std::string path = config.state_dir + name;
     const auto content = read_content(path);
     if (!content) return base::error(read_failure(path, content.error()));
     auto found = choose_set_record(content->bytes);
     if (!found) found = decode_set_record(content->bytes);
-    if (!found) continue;
+    if (!found || highest_format_in(found->record) == 0) continue;
     return lines.append("format ")
         .append(std::to_string(highest_format_in(found->record)))
         .append(" " + path + "\n");

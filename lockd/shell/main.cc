@@ -17,6 +17,7 @@
 
 #include "base/help_layout.h"
 #include "lockd/members/member_change.h"
+#include "lockd/migrate/migration.h"
 #include "lockd/shell/admin/members_file.h"
 #include "lockd/shell/admin/node_secrets.h"
 #include "lockd/shell/admin/recovery.h"
@@ -24,6 +25,7 @@
 #include "lockd/shell/config.h"
 #include "lockd/shell/dev_gateway.h"
 #include "lockd/shell/dev_node.h"
+#include "lockd/shell/disk/record_migration.h"
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/init.h"
 #include "lockd/shell/inventory.h"
@@ -53,8 +55,9 @@ struct Options {
   bool dev = false;
   bool for_reload = false;
   bool auto_init = false;
-  bool join = false;  // Also by its older name, --replace.
+  bool join = false;  // Also --replace.
   bool moved = false;
+  bool migrate = false;
   bool fresh = false;
   bool new_cluster = false;
   bool new_uuid = false;
@@ -160,15 +163,35 @@ int recover(const Options& options) {
   return EX_OK;
 }
 
+// systemd tries again after every exit code but EX_CONFIG.
+int exit_code_of(lockd::RecordFile::Trouble trouble) {
+  using Trouble = lockd::RecordFile::Trouble;
+  if (trouble == Trouble::unwritten) return EX_CANTCREAT;
+  return trouble == Trouble::in_use ? EX_UNAVAILABLE : EX_CONFIG;
+}
+
+int migrate(const Options& options) {
+  const auto config = load(options.config, false);
+  if (!config) return EX_CONFIG;
+  lockd::become_owner(*config);
+  const auto done =
+      lockd::migrate_state(config->state_dir, config->cluster, config->self, options.moved);
+  if (!done) return fail(exit_code_of(done.error().trouble), done.error().text);
+  std::printf("%s\n", done->c_str());
+  return EX_OK;
+}
+
 int initialize(const Options& options) {
+  if (options.migrate) return migrate(options);
   if (!options.recover.empty()) return recover(options);
   const auto config = load(options.config, !options.join && !options.moved);
   if (!config) return EX_CONFIG;
   lockd::make_state_folder(*config);
   lockd::become_owner(*config);
   if (options.moved) {
-    const auto moved =
-        lockd::RecordStore::accept_copy(config->state_dir, config->cluster, config->self);
+    auto store = lockd::RecordStore::read(config->state_dir, config->cluster, config->self);
+    if (!store) return fail(EX_CANTCREAT, store.error().text);
+    const auto moved = store->accept_copy();
     if (!moved) return fail(EX_CANTCREAT, moved.error());
     std::printf("%s\n", moved->c_str());
     return EX_OK;
@@ -363,13 +386,10 @@ int run(const Options& options) {
   auto record = lockd::RecordStore::open(config->state_dir, config->cluster, config->self);
   if (!record) {
     log.error("could not start", {{"cause", record.error().text}});
-    // systemd tries again after every exit code but EX_CONFIG.
-    using Trouble = lockd::RecordFile::Trouble;
-    if (record.error().trouble == Trouble::unwritten) return EX_CANTCREAT;
-    return record.error().trouble == Trouble::in_use ? EX_UNAVAILABLE : EX_CONFIG;
+    return exit_code_of(record.error().trouble);
   }
   lockd::finish_storing_keys(*config);
-  if (!record->record().has_sets()) tell_of_votes(*config);
+  if (lockd::is_unused(record->record())) tell_of_votes(*config);
   if (const std::string advice = lockd::advice_on_state_folder(config->state_dir); !advice.empty())
     log.warning("the state directory has unsafe permissions", {{"advice", advice}});
   if (const std::string advice = lockd::advice_on_clock(lockd::clock_status()); !advice.empty())
@@ -493,30 +513,41 @@ int main(int argc, char** argv) {
       init->add_flag("--fresh", options.fresh,
                      "Declare that no program can still hold a lock from an earlier cluster. The "
                      "new cluster grants locks immediately, and its fencing tokens start at 1");
-  init->add_option(
-          "--above", options.above,
-          "Start the new cluster's fencing tokens above this one, which an earlier cluster issued")
-      ->type_name("TOKEN");
-  init->add_flag(
-          "--new-cluster", options.new_cluster,
-          "Declare that any earlier cluster with this uuid is permanently gone. The new cluster "
-          "keeps granting locks even if it hears from the old one. --fresh and --above imply this")
-      ->excludes(join)
-      ->excludes(moved);
-  init->add_flag(
-          "--new-uuid", options.new_uuid,
-          "Declare that the uuid has just been generated. The new cluster then waits for "
-          "lease_ms instead of lease_max_ms before it grants locks. \"lockctl setup\" uses this")
-      ->excludes(join)
-      ->excludes(moved);
-  init->add_option("--recover", options.recover,
-                   "Replace the voting record of the cluster that this old configuration "
-                   "describes, and inherit that cluster's settings. \"lockctl recover\" uses this")
-      ->type_name("FILE")
-      ->excludes(join)
-      ->excludes(moved)
-      ->excludes(fresh);
+  auto* above = init->add_option("--above", options.above,
+                                 "Start the new cluster's fencing tokens above this one, which an "
+                                 "earlier cluster issued")
+                    ->type_name("TOKEN");
+  auto* new_cluster = init->add_flag("--new-cluster", options.new_cluster,
+                                     "Declare that any earlier cluster with this uuid is "
+                                     "permanently gone. The new cluster "
+                                     "keeps granting locks even if it hears from the old one. "
+                                     "--fresh and --above imply this")
+                          ->excludes(join)
+                          ->excludes(moved);
+  auto* new_uuid =
+      init->add_flag(
+              "--new-uuid", options.new_uuid,
+              "Declare that the uuid has just been generated. The new cluster then waits for "
+              "lease_ms instead of lease_max_ms before it grants locks. \"lockctl setup\" uses "
+              "this")
+          ->excludes(join)
+          ->excludes(moved);
+  auto* recovers =
+      init->add_option(
+              "--recover", options.recover,
+              "Replace the voting record of the cluster that this old configuration "
+              "describes, and inherit that cluster's settings. \"lockctl recover\" uses this")
+          ->type_name("FILE")
+          ->excludes(join)
+          ->excludes(moved)
+          ->excludes(fresh);
   moved->excludes(join)->excludes(fresh);
+  auto* migrates = init->add_flag(
+      "--migrate", options.migrate,
+      "Convert a voting record whose cluster format is too old for this version. Stop lockd on all "
+      "nodes first, and run this on each. It cannot be undone, and leaves other records unchanged");
+  for (auto* other : {join, fresh, above, new_cluster, new_uuid, recovers})
+    migrates->excludes(other);
   app.footer(kFooter);
   try {
     app.parse(argc, argv);

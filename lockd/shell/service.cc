@@ -230,7 +230,7 @@ void Service::wake_by(Instant now, base::Duration due) {
 
 void Service::follow_members() {
   MemberSetPtr members = daemon_->replica().member_set();
-  if (members == members_ || !is_member_set(members)) return;
+  if (members == members_ || members == nullptr) return;
   if (members_ == nullptr || members_->id != members->id) {
     log_.info("members and rules in effect",
               {{"version", members->version}, {"change", members->change}});

@@ -246,11 +246,11 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
       counters.push_back({"format_held_by_cluster", 1});
     if (!saved_table_->is_enabled()) {
       counters.push_back({"saved_table_off", 1});
-    } else if (members_ != nullptr && members_->format >= feature::saved_tables.format) {
+    } else if (members_ != nullptr) {
       counters.push_back({"saves_table", 1});
     }
     if (const Format format = daemon_->replica().known_format();
-        format != 0 && format < kReleasedFormat)
+        format != 0 && format < kNewestFormat)
       counters.push_back({"outdated_format", format});
     if (const auto lease = distance_.needed())
       counters.push_back({"lease_needed_ms", static_cast<std::uint64_t>(lease->count())});

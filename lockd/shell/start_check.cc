@@ -115,7 +115,7 @@ class RestartCheck {
     } else if (store->loss() != RecordStore::Loss::none) {
       found_.push_back({Kind::vote, "the voting record in " + config_.state_dir +
                                         " has been damaged or replaced since lockd started"});
-    } else if (is_member_set(store->record().set)) {
+    } else if (store->record().set != nullptr) {
       book_.learn(*store->record().set);
     }
   }

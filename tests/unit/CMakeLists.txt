@@ -130,6 +130,7 @@ ringlock_test(lockd_members_test MUTABLE
     lockd/replica/members_random_test.cc
     lockd/replica/members_test.cc
   LINKS ideal_evs)
+ringlock_test(lockd_migrate_test MUTABLE SOURCES lockd/migrate/migration_test.cc LINKS lockd_state)
 ringlock_test(lockd_recovery_test MUTABLE
   SOURCES
     lockd/admin/recovery_check_test.cc
@@ -179,6 +180,7 @@ ringlock_test(lockd_shell_test
     lockd/shell/client_server_test.cc
     lockd/shell/config_test.cc
     lockd/shell/cpu_quota_test.cc
+    lockd/shell/disk/record_migration_test.cc
     lockd/shell/disk/record_test.cc
     lockd/shell/disk/ring_log_file_test.cc
     lockd/shell/dlm_tree_test.cc

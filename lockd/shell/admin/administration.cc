@@ -83,7 +83,7 @@ void Administration::finish(Job& job) {
     reply.refuses_agents = node_.config().refuses_agents;
     reply.authority = node_.authority().substr(0, AdminOperation::kAuthorityBytesMax);
     reply.version = RINGLOCK_VERSION;
-    reply.newest_format = kReleasedFormat;
+    reply.newest_format = kNewestFormat;
     reply.holds_format = node_.holds_format();
     reply.web_server = node_.web_server();
     if (job.inspection) {

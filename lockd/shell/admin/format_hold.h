@@ -1,5 +1,4 @@
-// The file that keeps the cluster at its current format. Only its existence counts. It is not a key
-// of the configuration, because older versions refuse unknown keys.
+// The file that keeps the cluster at its current format. Only its existence counts.
 #pragma once
 
 #include <unistd.h>

@@ -6,6 +6,7 @@
 
 #include "base/os/durable_file.h"
 #include "lockd/admin/files.h"
+#include "lockd/migrate/migration.h"
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/init.h"
 #include "lockd/shell/ring/ring_member.h"
@@ -23,7 +24,7 @@ base::Result<Record, std::string> read_inheritance(const Config& config) {
   const auto content = read_private_file(inheritance_path(config));
   if (!content) return base::error(content.error());
   auto found = decode_set_record(base::bytes_of(*content));
-  if (found && is_member_set(found->record.set)) return std::move(found->record);
+  if (found && found->record.set != nullptr) return std::move(found->record);
   return base::error(
       inheritance_path(config) +
       " is damaged; delete it, and check \"lockctl rules\" once the cluster is running");
@@ -32,10 +33,10 @@ base::Result<Record, std::string> read_inheritance(const Config& config) {
 // A record has no set if an earlier recovery has made it, and that cluster was never founded.
 base::Result<Record, std::string> record_to_inherit(const Config& old) {
   const auto store = RecordStore::examine(old.state_dir, old.cluster, old.self);
-  if (store && is_member_set(store->record().set)) return store->record();
+  if (store && store->record().set != nullptr) return store->record();
   if (!store && store.error().trouble != RecordFile::Trouble::missing)
     return base::error(store.error().text);
-  if (auto earlier = read_inheritance(old)) return earlier;
+  if (auto earlier = read_inheritance(old)) return migrated(*earlier, earlier->store);
   return base::error("the voting record in " + old.state_dir +
                      " lists no members, so this node cannot be a survivor; specify only the other "
                      "nodes, and add this node afterwards");
@@ -66,7 +67,7 @@ base::Result<std::string, std::string> recover_record(const Config& old, const C
   if (old.cluster == config.cluster || old.state_dir != config.state_dir)
     return base::error(
         std::string("the new configuration needs a new uuid and the same state_dir"));
-  if (RecordStore::examine(config.state_dir, config.cluster, config.self))
+  if (RecordStore::read(config.state_dir, config.cluster, config.self))
     return std::string("the voting record already belongs to the new cluster");
   auto record = record_to_inherit(old);
   if (!record) return base::error(record.error());
@@ -85,7 +86,8 @@ base::Result<std::string, std::string> recover_record(const Config& old, const C
 base::Result<Record, std::string> inherited_record(const Config& config) {
   if (access(inheritance_path(config).c_str(), F_OK) != 0) return Record();
   auto record = read_inheritance(config);
-  if (record && record->cluster != config.cluster) return Record();
+  // A founder does not start with an old file, and no other node needs it [safety rule 142].
+  if (record && (record->cluster != config.cluster || needs_migration(*record))) return Record();
   return record;
 }
 

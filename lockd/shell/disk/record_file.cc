@@ -1,4 +1,5 @@
 #include "lockd/shell/disk/record_file.h"
+#include "lockd/migrate/format1_record.h"
 #include "lockd/shell/log/log.h"
 
 #include <fcntl.h>
@@ -68,12 +69,6 @@ base::Result<RecordFile, RecordFile::Error> RecordFile::open(const std::string& 
                                      "; make the state directory and the record in it writable for "
                                      "the user that runs lockd"});
   }
-  return adopt(fd, path, cluster, self, lock);
-}
-
-base::Result<RecordFile, RecordFile::Error> RecordFile::adopt(int fd, const std::string& path,
-                                                              const ClusterId& cluster,
-                                                              base::NodeId self, Lock lock) {
   RecordFile file(fd, path);
   const auto unusable = [&path](const std::string& what) {
     return base::error(Error{Trouble::unusable, "voting record " + path + " " + what});
@@ -90,22 +85,29 @@ base::Result<RecordFile, RecordFile::Error> RecordFile::adopt(int fd, const std:
               "voting record " + path +
                   " is in use by another lockd; stop that process, or choose another state_dir"});
   }
-  std::array<std::byte, kRecordFileBytes> content{};
+  std::array<std::byte, kFormat1FileBytes> content{};
   const ssize_t got = read_from_start(fd, content);
   if (got < 0) return unusable("cannot be read: " + reason(errno) + "; check the disk");
-  file.record_ = choose_record(base::Bytes(content).first(static_cast<std::size_t>(got)));
-  if (file.record_ && file.record_->cluster != cluster) {
-    return base::error(Error{Trouble::foreign, "voting record " + path +
-                                                   " belongs to another cluster; choose another "
-                                                   "state_dir, or correct the uuid in [cluster]"});
-  }
-  if (file.record_ && file.record_->node != self) {
-    return base::error(
-        Error{Trouble::foreign, "voting record " + path + " belongs to node " +
-                                    base::to_string(file.record_->node) +
-                                    "; choose another state_dir, or correct node_id"});
-  }
+  file.record_ = choose_format1_record(base::Bytes(content).first(static_cast<std::size_t>(got)));
+  if (!file.record_) return file;
+  if (const auto foreign = if_foreign(*file.record_, path, cluster, self))
+    return base::error(*foreign);
   return file;
+}
+
+std::optional<RecordFile::Error> RecordFile::if_foreign(const Record& record,
+                                                        const std::string& path,
+                                                        const ClusterId& cluster,
+                                                        base::NodeId self) {
+  if (record.cluster != cluster) {
+    return Error{Trouble::foreign, "voting record " + path +
+                                       " belongs to another cluster; choose another state_dir, or "
+                                       "correct the uuid in [cluster]"};
+  }
+  if (record.node == self) return std::nullopt;
+  return Error{Trouble::foreign, "voting record " + path + " belongs to node " +
+                                     base::to_string(record.node) +
+                                     "; choose another state_dir, or correct node_id"};
 }
 
 RecordFile::RecordFile(RecordFile&& other) noexcept
@@ -124,26 +126,19 @@ RecordFile::~RecordFile() {
   if (fd_ >= 0) close(fd_);
 }
 
-std::string RecordFile::amnesia_advice() const {
-  return "voting record " + path_ +
-         " is damaged in both slots: this node has lost its voting state, and takes part without a "
-         "vote. Check the disk; do not replace the file with an older copy or with another node's "
-         "record";
-}
-
-base::Result<void, std::string> RecordFile::write(const Record& record) {
-  const RecordSlot slot = encode_record(record);
-  return write(slot, slot_of(record.generation) * kRecordSlotBytes);
-}
-
-base::Result<void, std::string> RecordFile::retire(const std::string& text) {
-  base::Buffer content(kRecordFileBytes);
+// Version 0.11.0 writes a record into this space, and may have to do so on a full disk.
+base::Buffer RecordFile::retired_content() {
+  const std::string text = "the record of this node is in record2\n";
+  base::Buffer content(kFormat1FileBytes);
   std::ranges::copy(base::bytes_of(text), content.begin());
-  return write(content, 0);
+  return content;
 }
 
-base::Result<void, std::string> RecordFile::write(base::Bytes bytes, std::size_t at) {
-  if (write_bytes(fd_, bytes, at) && fdatasync(fd_) == 0) return {};
+base::Result<void, std::string> RecordFile::retire() {
+  if (write_bytes(fd_, retired_content(), 0) && fdatasync(fd_) == 0) {
+    record_.reset();
+    return {};
+  }
   return base::error("voting record " + path_ + " cannot be written: " + reason(errno) +
                      "; free some disk space, or check the disk");
 }

@@ -1,8 +1,6 @@
-// The record on disk while the cluster uses the first format: a file of two slots in the state
-// folder, locked so that two daemons cannot share it, also later on
-// (lockd/shell/disk/record_store.h). It owns the file alone; what a record says and when one is
-// written is the replica's business (lockd/record/record.h). All calls block on the disk: the
-// daemon makes them from a worker thread.
+// The file `record` in the state directory, whose lock prevents two daemons from sharing it. The
+// voting record is in `record2` (lockd/shell/disk/record_store.h), but earlier releases may have
+// left one here. All calls block on the disk.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +20,7 @@ class RecordFile {
     in_use,     // Another daemon has it.
     foreign,    // The record of another node or cluster.
     unwritten,  // It was read, but a write failed, for example on a full disk. A retry can succeed.
+    obsolete,   // Its cluster format is too old: it needs `lockd init --migrate`.
     unusable,   // Anything else: permissions, a broken disk.
   };
   struct Error {
@@ -37,31 +36,24 @@ class RecordFile {
                                               const ClusterId& cluster, base::NodeId self,
                                               Lock lock = Lock::exclusive);
 
-  // The same with a file that is open; takes the descriptor. `path` is for the words of errors.
-  static base::Result<RecordFile, Error> adopt(int fd, const std::string& path,
-                                               const ClusterId& cluster, base::NodeId self,
-                                               Lock lock = Lock::exclusive);
+  // Returns the error for a record that belongs to another node or cluster.
+  static std::optional<Error> if_foreign(const Record& record, const std::string& path,
+                                         const ClusterId& cluster, base::NodeId self);
 
   RecordFile(RecordFile&& other) noexcept;
   RecordFile& operator=(RecordFile&& other) noexcept;
   ~RecordFile();
 
-  // What the file held when it was opened. None if neither slot is valid: the node is an amnesiac,
-  // which is worth a loud word, amnesia_advice().
+  // The record of format 1 in the file, unless it has been retired.
   const std::optional<Record>& record() const { return record_; }
-  std::string amnesia_advice() const;
 
-  // Writes the record into the slot of its generation; it is durable on success. After a failure
-  // either content may be in that slot, whatever is read from it, and the same slot has to be
-  // written again before the other one.
-  base::Result<void, std::string> write(const Record& record);
+  // Durably replaces that record with retired_content().
+  base::Result<void, std::string> retire();
 
-  // No slot is valid any more; people who look into the file find this text.
-  base::Result<void, std::string> retire(const std::string& text);
+  // A line of text that is not a valid record.
+  static base::Buffer retired_content();
 
  private:
-  base::Result<void, std::string> write(base::Bytes bytes, std::size_t at);
-
   RecordFile(int fd, std::string path) : fd_(fd), path_(std::move(path)) {}
 
   int fd_ = -1;

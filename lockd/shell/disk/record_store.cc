@@ -14,8 +14,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/os/durable_file.h"
 #include "liblock/api/descriptor.h"
-#include "lockd/shell/disk/format1_proof.h"
+#include "lockd/admin/files.h"
+#include "lockd/migrate/migration.h"
 #include "lockd/shell/disk/marked_file.h"
 #include "lockd/shell/log/log.h"
 
@@ -24,6 +26,10 @@ namespace lockd {
 namespace {
 
 using liblock::Descriptor;
+
+std::string second_path(const std::string& state_dir) {
+  return state_dir + kRecordFile;
+}
 
 struct Found {
   std::optional<Record> record;
@@ -51,6 +57,27 @@ int write_slot(int fd, const Record& record) {
     left = left.subspan(static_cast<std::size_t>(written));
   }
   return fdatasync(fd) == 0 ? 0 : errno;
+}
+
+// Writes a new file of the same name, so that an older copy which is put there later is in the
+// wrong file. Returns errno, or 0 once it is durable.
+int write_new_file(const std::string& state_dir, const Record& record) {
+  const std::string path = second_path(state_dir);
+  const std::string temporary = path + ".new";
+  unlink(temporary.c_str());
+  const Descriptor file(
+      ::open(temporary.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600));
+  if (const int error = file ? write_slot(file.get(), record) : errno; error != 0) return error;
+  return rename(temporary.c_str(), path.c_str()) == 0 ? sync_folder(state_dir) : errno;
+}
+
+RecordFile::Error obsolete_record(const std::string& state_dir, base::Format format) {
+  return {RecordFile::Trouble::obsolete,
+          "the voting record in " + state_dir + " is in cluster format " + std::to_string(format) +
+              ", but this version needs format " + std::to_string(base::kOldestFormat) +
+              " or later; nothing was changed. Either update all nodes to version 0.11.0 first and "
+              "run \"lockctl format confirm\", or stop lockd on all nodes and run \"lockd init "
+              "--migrate\" on each"};
 }
 
 // A generation marker is an empty file whose name has the store id and the generation of the last
@@ -108,6 +135,27 @@ std::string new_uuid_path(const std::string& state_dir) {
   return state_dir + "/record.new-uuid";
 }
 
+// `lockd init` creates the lock file last. A file that cannot be examined is not a missing one.
+bool has_record(const std::string& state_dir) {
+  const auto may_exist = [](const std::string& path) {
+    struct stat status {};
+    return lstat(path.c_str(), &status) == 0 || (errno != ENOENT && errno != ENOTDIR);
+  };
+  if (may_exist(record_path(state_dir))) return true;
+  if (!may_exist(second_path(state_dir))) return false;
+  const auto found = find_record(second_path(state_dir));
+  return !found || !found->record || !is_unused(*found->record);
+}
+
+base::Result<std::optional<Record>, std::string> read_inherited_file(const std::string& state_dir) {
+  const std::string path = state_dir + kInheritanceFile;
+  const auto content = read_content(path);
+  if (!content) return base::error(read_failure(path, content.error()));
+  return decode_set_record(content->bytes).transform([](SetRecord found) {
+    return std::move(found.record);
+  });
+}
+
 bool RecordStore::has_new_uuid() const {
   return loss_ == Loss::none && record_.last_active.number == 0 &&
          access(new_uuid_path(state_dir_).c_str(), F_OK) == 0;
@@ -117,29 +165,26 @@ bool RecordStore::is_founding_unconfirmed() const {
   return access(unconfirmed_path(state_dir_).c_str(), F_OK) == 0;
 }
 
-base::Result<RecordStore, RecordFile::Error> RecordStore::examine(const std::string& state_dir,
-                                                                  const ClusterId& cluster,
-                                                                  base::NodeId self,
-                                                                  RecordFile::Lock lock) {
+base::Result<RecordStore, RecordFile::Error> RecordStore::read(const std::string& state_dir,
+                                                               const ClusterId& cluster,
+                                                               base::NodeId self,
+                                                               RecordFile::Lock lock) {
   using Trouble = RecordFile::Trouble;
   auto first = RecordFile::open(state_dir, cluster, self, lock);
   if (!first) return base::error(first.error());
-  RecordStore store(state_dir, std::move(*first));
+  RecordStore store(state_dir, cluster, std::move(*first));
   std::optional<Record> best = store.first_.record();
-  store.uses_first_ = best.has_value() || access(store.proof_path().c_str(), F_OK) == 0;
 
-  auto second = find_record(store.second_path());
+  auto second = find_record(second_path(state_dir));
   if (!second) return base::error(RecordFile::Error{Trouble::unusable, second.error()});
   if (std::optional<Record>& found = second->record) {
-    if (found->cluster != cluster || found->node != self) {
-      return base::error(RecordFile::Error{
-          Trouble::foreign, "voting record " + store.second_path() +
-                                " belongs to another node or cluster; choose another state_dir, or "
-                                "correct node_id and the uuid in [cluster]"});
+    if (const auto foreign = RecordFile::if_foreign(*found, second_path(state_dir), cluster, self))
+      return base::error(*foreign);
+    if (!best || found->generation > best->generation) {
+      store.is_original_ = second->is_original;
+      if (!store.is_original_ && !is_unused(*found)) store.loss_ = Loss::copied;
+      best = std::move(found);
     }
-    store.is_second_ = !best || found->generation > best->generation;
-    if (store.is_second_ && !second->is_original) store.loss_ = Loss::copied;
-    if (store.is_second_) best = std::move(found);
   }
   if (best) {
     const auto outdated = is_outdated(state_dir, *best);
@@ -153,59 +198,73 @@ base::Result<RecordStore, RecordFile::Error> RecordStore::examine(const std::str
   return store;
 }
 
+base::Format RecordStore::oldest_format() const {
+  return std::min(oldest_format_in(record_), oldest_format_in(first_.record().value_or(Record{})));
+}
+
+// [safety rule 142]
+base::Result<RecordStore, RecordFile::Error> RecordStore::examine(const std::string& state_dir,
+                                                                  const ClusterId& cluster,
+                                                                  base::NodeId self,
+                                                                  RecordFile::Lock lock) {
+  auto store = read(state_dir, cluster, self, lock);
+  if (!store) return store;
+  base::Format format = store->oldest_format();
+  const Record& record = store->record_;
+  const bool founds = store->loss_ == Loss::none && record.role == RecordRole::voter &&
+                      record.last_active.number == 0;
+  if (founds) {
+    const auto inherited = read_inherited_file(state_dir);
+    if (!inherited)
+      return base::error(RecordFile::Error{RecordFile::Trouble::unusable, inherited.error()});
+    if (*inherited && (*inherited)->cluster == cluster)
+      format = std::min(format, oldest_format_in(**inherited));
+  }
+  if (format < base::kOldestFormat) return base::error(obsolete_record(state_dir, format));
+  return store;
+}
+
 base::Result<RecordStore, RecordFile::Error> RecordStore::open(const std::string& state_dir,
                                                                const ClusterId& cluster,
                                                                base::NodeId self) {
   auto store = examine(state_dir, cluster, self);
   if (!store) return store;
-  base::Result<void, std::string> written;
-  if (store->loss_ != Loss::none) {
-    written = store->begin_anew(cluster, self, Record(store->record_));
-    // What is written from here on must not take its place: a person may still say that it counts.
-    if (written && store->loss_ == Loss::copied) {
-      rename(store->second_path().c_str(), store->copy_path().c_str());
-    }
-    if (written && store->loss_ == Loss::outdated) unlink(store->second_path().c_str());
-  } else {
-    written = store->is_second_ ? store->renew_second() : store->renew_first();
-  }
+  if (store->loss_ == Loss::copied) store->keep_copy();
+  const auto written = store->record_to_start_with().and_then(
+      [&](Record record) { return store->replace(std::move(record)); });
   if (!written) {
     return base::error(RecordFile::Error{RecordFile::Trouble::unwritten, written.error()});
   }
-  store->move_marker(store->record_);
   return store;
 }
 
-// In the first file. Tokens and leases go on [safety rule 39].
-base::Result<void, std::string> RecordStore::begin_anew(const ClusterId& cluster, base::NodeId self,
-                                                        const Record& lost) {
+// A copy of an unused record has promised nothing itself, but its original may have. The same holds
+// for a disk image that was taken before the first start. Both keep their role and get a new store
+// id, so that no set names them [safety rule 41].
+base::Result<Record, std::string> RecordStore::record_to_start_with() const {
+  const bool has_started = record_.generation > Record().generation;
+  if (loss_ == Loss::none && is_original_ && (has_started || !is_unused(record_))) return record_;
   const auto store = draw_store();
   if (!store) return base::error(store.error());
-  record_ = initial_record(cluster, *store, self);
-  record_.role = RecordRole::amnesiac;
-  record_.generation = lost.generation + 1;
-  record_.token_ceiling = lost.token_ceiling;
-  record_.lease_max = lost.lease_max;
-  return write(record_);
+  Record record = initial_record(cluster_, *store, record_.node);
+  record.role = loss_ == Loss::none ? record_.role : RecordRole::amnesiac;
+  record.generation = record_.generation + 1;
+  record.token_ceiling = record_.token_ceiling;  // [safety rule 39]
+  record.lease_max = record_.lease_max;
+  return record;
 }
 
-// It does not say which file it was written into, so a copy of it looks the same. So it keeps its
-// store id only with the proof beside it, and a copy is no disk that a member set names. The
-// original needs its id to show that it has not written the first set [safety rules 41, 46].
-//
-// What was read may not be on the disk, if a write of it had failed before: it is written again in
-// its own slot, before the other one, which may have the last record that is there for certain.
-base::Result<void, std::string> RecordStore::renew_first() {
-  if (auto again = first_.write(record_); !again) return again;
-  const auto proven = proves(proof_path(), record_.store);
-  if (!proven) return base::error(proven.error());
-  is_proven_ = *proven;
-  if (is_proven_) return {};
-  const auto store = draw_store();
-  if (!store) return base::error(store.error());
-  record_.store = *store;
-  ++record_.generation;
-  return write(record_);
+// An administrator may still declare that it counts. With a link, a crash cannot leave the
+// directory without a record.
+void RecordStore::keep_copy() const {
+  const std::string path = second_path(state_dir_);
+  unlink(copy_path().c_str());
+  if (link(path.c_str(), copy_path().c_str()) != 0) rename(path.c_str(), copy_path().c_str());
+}
+
+int RecordStore::create(const std::string& state_dir, const Record& record) {
+  if (const int error = write_new_file(state_dir, record); error != 0) return error;
+  return base::replace_private_file(record_path(state_dir), RecordFile::retired_content());
 }
 
 std::string RecordStore::advice() const {
@@ -232,21 +291,27 @@ std::string RecordStore::advice() const {
 }
 
 base::Result<void, std::string> RecordStore::write(const Record& record) {
-  base::Result<void, std::string> written;
-  if (record.has_sets()) {
-    written = write_second(record);
-    if (written && uses_first_) {
-      written = leave_first();
-      uses_first_ = !written;
-    }
-  } else {
-    uses_first_ = true;
-    // A full disk may have no room for the proof. Then the next start draws a new id.
-    if (!is_proven_) is_proven_ = write_proof(state_dir_, proof_path(), record.store);
-    written = first_.write(record);
+  const std::string path = second_path(state_dir_);
+  const Descriptor file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
+  if (const int error = file ? write_slot(file.get(), record) : errno; error != 0) {
+    return base::error("voting record " + path + " cannot be written: " + reason(error) +
+                       "; free some disk space, or check the disk");
   }
-  if (written) move_marker(record);
-  return written;
+  move_marker(record);
+  return {};
+}
+
+base::Result<void, std::string> RecordStore::replace(Record record) {
+  if (const int error = write_new_file(state_dir_, record); error != 0) {
+    return base::error("voting record " + second_path(state_dir_) +
+                       " cannot be written: " + reason(error) +
+                       "; make the state directory writable for the user that runs lockd, and free "
+                       "some disk space");
+  }
+  record_ = std::move(record);
+  is_original_ = true;
+  move_marker(record_);
+  return first_.record() ? retire_first() : base::Result<void, std::string>();
 }
 
 // The marker must never be ahead of the disk, but it may lag behind. So it is not synced, and a
@@ -267,87 +332,58 @@ void RecordStore::move_marker(const Record& durable) {
   }
 }
 
-// Neither a copy of the first file nor an older version finds a vote after this [safety rule 46].
-base::Result<void, std::string> RecordStore::leave_first() {
-  is_proven_ = false;
-  const bool gone = unlink(proof_path().c_str()) == 0 || errno == ENOENT;
-  if (const int error = gone ? sync_folder(state_dir_) : errno; error != 0) {
-    return base::error(
-        proof_path() + " cannot be removed: " + reason(error) +
-        "; make the state directory writable for the user that runs lockd, or check its disk");
-  }
-  return first_.retire("the record of this node is in record2\n");
+// Afterwards no daemon finds a vote in that file, even if `record2` is lost.
+base::Result<void, std::string> RecordStore::retire_first() {
+  const std::string proof = record_path(state_dir_) + ".id";  // It belonged to that record.
+  unlink(proof.c_str());
+  return first_.retire();
 }
 
-base::Result<void, std::string> RecordStore::write_second(const Record& record) {
-  const Descriptor file(
-      ::open(second_path().c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
-  int error = file ? write_slot(file.get(), record) : errno;
-  if (error == 0 && uses_first_) error = sync_folder(state_dir_);  // It may be new.
-  if (error == 0) return {};
-  return base::error("voting record " + second_path() + " cannot be written: " + reason(error) +
-                     "; free some disk space, or check the disk");
+bool RecordStore::has_copy() const {
+  const bool votes = loss_ == Loss::none && record_.role == RecordRole::voter;
+  return loss_ == Loss::copied || (!votes && access(copy_path().c_str(), F_OK) == 0);
 }
 
-// Into a new file of the same name: whoever puts an older copy there later puts it into the wrong
-// one.
-base::Result<void, std::string> RecordStore::renew_second() {
-  const std::string temporary = second_path() + ".new";
-  unlink(temporary.c_str());
-  const Descriptor file(
-      ::open(temporary.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600));
-  int error = file ? write_slot(file.get(), record_) : errno;
-  if (error == 0 && rename(temporary.c_str(), second_path().c_str()) != 0) error = errno;
-  if (error == 0) error = sync_folder(state_dir_);
-  if (error == 0) return {};
-  return base::error(
-      "voting record " + second_path() + " cannot be written: " + reason(error) +
-      "; make the state directory writable for the user that runs lockd, and free some disk space");
-}
-
-base::Result<std::string, std::string> RecordStore::accept_copy(const std::string& state_dir,
-                                                                const ClusterId& cluster,
-                                                                base::NodeId self) {
-  auto first = RecordFile::open(state_dir, cluster, self);
-  if (!first) return base::error(first.error().text);
-  RecordStore store(state_dir, std::move(*first));
+base::Result<std::string, std::string> RecordStore::accept_copy() {
+  const base::NodeId self = record_.node;
   // A daemon that was started with the copy has put it aside, and begun a new record, which
   // promised nothing before it got the vote.
-  const auto second = find_record(store.second_path());
+  const auto second = find_record(second_path(state_dir_));
   if (!second) return base::error(second.error());
-  const auto copy = find_record(store.copy_path());
+  const auto copy = find_record(copy_path());
   if (!copy) return base::error(copy.error());
   const bool votes =
       second->record && second->is_original && second->record->role == RecordRole::voter;
   const Found& found = copy->record && !votes ? *copy : *second;
-  if (!found.record || found.record->cluster != cluster || found.record->node != self) {
-    return base::error("the directory " + state_dir +
+  if (!found.record || found.record->cluster != cluster_ || found.record->node != self ||
+      is_unused(*found.record)) {
+    return base::error("the directory " + state_dir_ +
                        " contains no moved voting record; nothing was changed");
   }
-  const auto outdated = is_outdated(state_dir, *found.record);
+  const auto outdated = is_outdated(state_dir_, *found.record);
   if (!outdated) return base::error(outdated.error());
   if (*outdated) {
-    return base::error("the voting record in " + state_dir +
+    return base::error("the voting record in " + state_dir_ +
                        " is older than one that this node has written there, so it must not vote; "
                        "nothing was changed. Start lockd, and run on a member: lockctl members "
                        "replace " +
                        base::to_string(self));
   }
   if (found.is_original) {
-    return base::error("the voting record in " + state_dir +
+    return base::error("the voting record in " + state_dir_ +
                        " was not moved and is already valid; nothing was changed");
   }
-  store.record_ = *found.record;
-  const auto stay_above = [&record = store.record_](const std::optional<Record>& begun) {
-    if (!begun) return;
+  Record record = *found.record;
+  for (const std::optional<Record>& begun : {first_.record(), second->record}) {
+    if (!begun) continue;
     record.generation = std::max(record.generation, begun->generation + 1);
     record.token_ceiling = std::max(record.token_ceiling, begun->token_ceiling);
-  };
-  stay_above(store.first_.record());
-  stay_above(second->record);
-  if (const auto written = store.renew_second(); !written) return base::error(written.error());
-  unlink(store.copy_path().c_str());
-  return "the voting record in " + state_dir + " is now valid for node " + base::to_string(self) +
+  }
+  if (const auto written = replace(std::move(record)); !written)
+    return base::error(written.error());
+  loss_ = Loss::none;
+  unlink(copy_path().c_str());
+  return "the voting record in " + state_dir_ + " is now valid for node " + base::to_string(self) +
          ". Never use the original that it was copied from again";
 }
 

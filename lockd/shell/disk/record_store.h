@@ -1,5 +1,4 @@
-// Stores the voting record: in the file `record` in cluster format 1, and in `record2` from format
-// 2 on. It decides which file is authoritative, and detects a lost, outdated or copied file. In
+// Stores the voting record in the file `record2`, and detects a lost, outdated or copied file. In
 // that case the node gets a new, empty record and has no vote. All calls block on the disk, so the
 // daemon makes them from a worker thread.
 #pragma once
@@ -26,6 +25,13 @@ std::string unconfirmed_path(const std::string& state_dir);
 // This file exists if the cluster's uuid was generated together with the record [safety rule 91].
 std::string new_uuid_path(const std::string& state_dir);
 
+// Whether the directory has a voting record, or may have one. An interrupted `lockd init` leaves
+// none.
+bool has_record(const std::string& state_dir);
+
+// Returns the record in `record.inherited`, or nothing if that file is missing or damaged.
+base::Result<std::optional<Record>, std::string> read_inherited_file(const std::string& state_dir);
+
 class RecordStore {
  public:
   // Why the record that was found is not valid.
@@ -43,16 +49,31 @@ class RecordStore {
                                                            const ClusterId& cluster,
                                                            base::NodeId self);
 
-  // What open() would find; nothing is changed.
+  // What open() would find; nothing is changed. Both refuse a record that needs a migration.
   static base::Result<RecordStore, RecordFile::Error> examine(
       const std::string& state_dir, const ClusterId& cluster, base::NodeId self,
       RecordFile::Lock lock = RecordFile::Lock::exclusive);
 
+  // Like examine(), but it accepts a record of any cluster format.
+  static base::Result<RecordStore, RecordFile::Error> read(
+      const std::string& state_dir, const ClusterId& cluster, base::NodeId self,
+      RecordFile::Lock lock = RecordFile::Lock::exclusive);
+
+  // Writes the first record into an existing directory. Returns errno, or 0 once it is durable.
+  static int create(const std::string& state_dir, const Record& record);
+
   // Accepts a copy as valid, because the operator has declared the original permanently gone.
   // Returns a message for the user. [safety rule 41]
-  static base::Result<std::string, std::string> accept_copy(const std::string& state_dir,
-                                                            const ClusterId& cluster,
-                                                            base::NodeId self);
+  base::Result<std::string, std::string> accept_copy();
+
+  // Whether the record is a copy, or a daemon has put one aside and has had no vote since.
+  bool has_copy() const;
+
+  // What an earlier release has left in the file `record`, even if `record2` is newer.
+  const std::optional<Record>& format1_record() const { return first_.record(); }
+
+  // The oldest cluster format in either file.
+  base::Format oldest_format() const;
 
   const Record& record() const { return record_; }
   Loss loss() const { return loss_; }
@@ -65,27 +86,24 @@ class RecordStore {
   // Durable on success. After a failure a record of the same generation has to be written next.
   base::Result<void, std::string> write(const Record& record);
 
- private:
-  RecordStore(std::string state_dir, RecordFile first)
-      : state_dir_(std::move(state_dir)), first_(std::move(first)) {}
+  // Atomically makes this the only record, in a new file. It must not be older than the one before.
+  base::Result<void, std::string> replace(Record record);
 
-  std::string second_path() const { return state_dir_ + "/record2"; }
+ private:
+  RecordStore(std::string state_dir, const ClusterId& cluster, RecordFile first)
+      : state_dir_(std::move(state_dir)), cluster_(cluster), first_(std::move(first)) {}
+
   std::string copy_path() const { return state_dir_ + "/record2.copy"; }
-  std::string proof_path() const { return state_dir_ + "/record.id"; }
+  base::Result<Record, std::string> record_to_start_with() const;
+  void keep_copy() const;
   void move_marker(const Record& durable);
-  base::Result<void, std::string> leave_first();
-  base::Result<void, std::string> write_second(const Record& record);
-  base::Result<void, std::string> renew_first();
-  base::Result<void, std::string> renew_second();
-  base::Result<void, std::string> begin_anew(const ClusterId& cluster, base::NodeId self,
-                                             const Record& lost);
+  base::Result<void, std::string> retire_first();
 
   std::string state_dir_;
+  ClusterId cluster_;
   RecordFile first_;
-  bool uses_first_ = false;  // The first file may be valid, or its proof may exist.
-  bool is_proven_ = false;   // `record.id` shows that the first file is not a copy.
-  bool is_second_ = false;   // The record was found in the second file.
-  std::string marker_;       // The path of the generation marker; empty before the first one.
+  bool is_original_ = false;  // The record is in the file into which it was written.
+  std::string marker_;        // The path of the generation marker; empty before the first one.
   Record record_;
   Loss loss_ = Loss::none;
 };

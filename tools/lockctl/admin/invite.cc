@@ -142,8 +142,7 @@ base::Result<SetupReport, Failure> invite_founders(const SetupOptions& options,
                                                    SetupReport report) {
   const auto node = LocalNode::read(options.folder);
   if (!node) return base::error(node.error());
-  // The daemon writes this file only when all founders are there.
-  if (file_exists(node->own.state_dir + "/record2")) return report;
+  if (has_seen_members(node->own.state_dir)) return report;
   const std::vector<ClusterNode> nodes = *nodes_in(node->text);
   const auto self = std::ranges::find(nodes, report.node, &ClusterNode::id);
   const auto has_no_address = [](const ClusterNode& one) { return one.addresses.empty(); };

@@ -32,9 +32,9 @@ base::Result<void, Failure> retire(const LocalNode& node, bool keeps_config) {
   if (auto stopped = node.stop_daemon(); !stopped) return stopped;
   const Invitations invitations(node);
   for (const std::string& id : invitations.outstanding()) invitations.consume(id);
-  for (const char* name :
-       {"/record", "/record2", "/record.new-uuid", lockd::kInheritanceFile, lockd::kAncestryFile,
-        lockd::kPendingKeyFile, lockd::kStoredAuthorityFile, lockd::kStoredListenFile}) {
+  for (const char* name : {"/record", lockd::kRecordFile, "/record.new-uuid",
+                           lockd::kInheritanceFile, lockd::kAncestryFile, lockd::kPendingKeyFile,
+                           lockd::kStoredAuthorityFile, lockd::kStoredListenFile}) {
     const std::string path = node.own.state_dir + name;
     if (unlink(path.c_str()) != 0 && errno != ENOENT) return not_written(path, errno);
   }
@@ -55,7 +55,7 @@ bool has_other_founders(const LocalNode& node, const JoinOffer& offer) {
   const std::vector<ClusterNode> nodes = *nodes_in(node.text);
   decltype(offer.members) listed;
   for (const ClusterNode& one : nodes) listed[std::to_string(one.id)] = one.addresses;
-  return listed != offer.members || (!offer.cluster.empty() && offer.cluster != node.cluster.name);
+  return listed != offer.members || offer.cluster != node.cluster.name;
 }
 
 // A node without a name takes its host name, unless another member has it.

@@ -51,7 +51,7 @@ JoinOffer read_join_offer(const Json& message) {
           unsigned_field(message, "node"),
           message.at("agent"),
           message.at("members"),
-          message.value("cluster", "")};
+          message.at("cluster")};
 }
 
 JoinRequest read_join_request(const Json& message, Invitation::Kind kind) {

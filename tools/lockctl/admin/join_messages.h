@@ -19,7 +19,7 @@ struct JoinOffer {
   std::uint32_t node = 0;
   std::string agent;
   std::map<std::string, std::vector<std::string>> members;  // The addresses of each node id.
-  std::string cluster{};                                    // Its name; an older member omits it.
+  std::string cluster{};                                    // Its name.
 };
 
 struct JoinRequest {

@@ -103,7 +103,7 @@ class Recovery {
       return {};
     }
     const bool is_unfounded = members || (file_exists(node_.own.state_dir + "/record") &&
-                                          !file_exists(node_.own.state_dir + "/record2"));
+                                          !has_seen_members(node_.own.state_dir));
     const bool is_unfinished =
         (is_unfounded && node_.cluster.generation > 0) || (!members && file_exists(new_config_));
     const auto saved = read_file(old_config_);

@@ -12,6 +12,7 @@
 #include "liblock/api/descriptor.h"
 #include "liblock/reports/query.h"
 #include "lockd/admin/files.h"
+#include "lockd/record/record_slot.h"
 #include "tools/lockctl/setup/setup.h"
 
 namespace tools::lockctl {
@@ -94,11 +95,10 @@ bool LocalNode::is_running() const {
   return liblock::connected_to(own.socket).has_value();
 }
 
-// Every founder writes record2 before the cluster exists [safety rule 27]. The copy of the members
-// reveals a node that has lost that file. A cluster of format 1 writes neither.
+// The copy of the members reveals a node that has lost its record.
 bool LocalNode::is_new() const {
   const auto members = read_file(folder + lockd::kMembersFile);
-  if (file_exists(own.state_dir + "/record2") || !members || !members->empty()) return false;
+  if (has_seen_members(own.state_dir) || !members || !members->empty()) return false;
   if (!is_running()) return true;
   auto query = Query::connect(own.socket);
   const auto status = query ? query->status() : base::error(query.error());
@@ -128,6 +128,11 @@ base::Result<void, Failure> LocalNode::stop_daemon() const {
     if (process && kill(peer.pid, SIGTERM) == 0 && poll(&ended, 1, kStopTimeoutMs) == 1) return {};
   }
   return refuse(kUnavailable, "lockd could not be stopped; stop it, and run the command again");
+}
+
+bool has_seen_members(const std::string& state_dir) {
+  const std::string path = state_dir + lockd::kRecordFile;
+  return file_exists(path) && !lockd::names_no_set(base::bytes_of(read_file(path).value_or("")));
 }
 
 std::vector<ClusterNode> current_nodes(const std::string& folder, std::vector<ClusterNode> listed) {

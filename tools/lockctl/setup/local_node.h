@@ -56,6 +56,10 @@ struct LocalNode {
   base::Result<void, Failure> stop_while_new() const;
 };
 
+// Whether the voting record in this directory names a member set, or may have named one. Every
+// founder writes the set before the cluster exists [safety rule 27].
+bool has_seen_members(const std::string& state_dir);
+
 // The nodes in the directory's members.toml, or `listed` if that file names none.
 std::vector<ClusterNode> current_nodes(const std::string& folder, std::vector<ClusterNode> listed);
 

@@ -339,8 +339,9 @@ class Setup {
     const auto text = read_file(unfinished_);
     if (text && nodes_in(*text)) {
       const std::string state_dir = fs::path(folder_) / own_part_in(*text).state_dir;
-      if (file_exists(state_dir + "/record2")) return;
-      for (const char* name : {"/record", lockd::kStoredAuthorityFile, lockd::kStoredListenFile})
+      if (has_seen_members(state_dir)) return;
+      for (const char* name :
+           {"/record", lockd::kRecordFile, lockd::kStoredAuthorityFile, lockd::kStoredListenFile})
         unlink((state_dir + name).c_str());
       const std::string key = folder_ + "/key";
       if (plan.key || read_file(key) == std::string()) unlink(key.c_str());
@@ -392,7 +393,7 @@ class Setup {
     written.add_folder(record);
     written.add(record + "/record.unconfirmed");
     written.add(record + "/record.new-uuid");
-    written.add(record + "/record2");
+    written.add(record + lockd::kRecordFile);
     written.add(record + "/record");
     if (Wrote made = write_daemon_files(plan, record, written); !made) return made;
     if (Wrote checked = check(unfinished_); !checked) return checked;

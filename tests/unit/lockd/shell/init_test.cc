@@ -19,10 +19,10 @@ namespace lockd {
 namespace {
 
 Record record_in(const std::string& state_dir) {
-  const auto file = RecordFile::open(state_dir, kCluster, kSelf);
-  REQUIRE_MESSAGE(file, file.error().text);
-  REQUIRE(file->record());
-  return *file->record();
+  const auto store = RecordStore::examine(state_dir, kCluster, kSelf);
+  REQUIRE_MESSAGE(store, store.error().text);
+  REQUIRE(store->loss() == RecordStore::Loss::none);
+  return store->record();
 }
 
 TEST_CASE("init makes a folder for its user alone, and a voter that has promised nothing") {
@@ -36,14 +36,15 @@ TEST_CASE("init makes a folder for its user alone, and a voter that has promised
   CHECK((status.st_mode & 0777) == 0700);
   REQUIRE(stat(record_path(state_dir).c_str(), &status) == 0);
   CHECK((status.st_mode & 0777) == 0600);
-  CHECK(static_cast<std::size_t>(status.st_size) == kRecordFileBytes);
+  REQUIRE(stat((state_dir + "/record2").c_str(), &status) == 0);
+  CHECK((status.st_mode & 0777) == 0600);
 
   const Record record = record_in(state_dir);
   CHECK(record.node == kSelf);
   CHECK(record.role == RecordRole::voter);
   CHECK(record.attempts.empty());
   CHECK(record.last_active.number == 0);
-  CHECK(std::distance(std::filesystem::directory_iterator(state_dir), {}) == 1);
+  CHECK(std::distance(std::filesystem::directory_iterator(state_dir), {}) == 2);
 }
 
 TEST_CASE("a record that replaces a lost one does not inherit its new uuid [safety rule 91]") {
@@ -83,7 +84,7 @@ TEST_CASE("init never touches a record, not even a damaged one") {
   CHECK(std::string(std::istreambuf_iterator<char>(in), {}) == "damaged");
 }
 
-TEST_CASE("init does not overlook the record of the later format") {
+TEST_CASE("init does not overlook a record whose lock file is missing") {
   TemporaryFolder folder;
   folder.write("record2", "old");
   const auto made = initialize(folder.path(), kCluster, kSelf, RecordRole::amnesiac);

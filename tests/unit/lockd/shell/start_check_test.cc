@@ -11,6 +11,7 @@
 #include "lockd/shell/start_check.h"
 #include "tests/unit/has.h"
 #include "tests/unit/lockd/lives.h"
+#include "tests/unit/lockd/migrate/old_records.h"
 
 namespace lockd {
 namespace {
@@ -124,8 +125,16 @@ TEST_CASE("what would make the start fail is found before it") {
       chmod(path.c_str(), 0700);
     }
   }
+  SUBCASE("a record that needs a migration") {
+    Record record = old_records::active(1);
+    record.cluster = config.cluster;
+    files.folder.write("state/record", old_records::format1_file(record));
+    CHECK(has(files.check(), "lockd init --migrate"));
+    const auto old_daemon = RecordFile::open(config.state_dir, config.cluster, config.self);
+    CHECK(has(files.check(), "lockd init --migrate"));
+  }
   SUBCASE("a damaged record is no error, but no vote either") {
-    files.folder.write("state/record", "something else");
+    files.folder.write("state/record2", "something else");
     CHECK(files.check().empty());
     REQUIRE(check_start(config).warnings.size() == 1);
     CHECK(has(check_start(config).warnings[0], "lockctl members replace 2"));

@@ -1,12 +1,12 @@
 #include <doctest/doctest.h>
 #include <fcntl.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
+#include <cstdio>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -22,29 +22,39 @@
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/init.h"
 #include "tests/unit/lockd/lives.h"
+#include "tests/unit/lockd/shell/disk/file_system_faults.h"
 
 namespace lockd {
 namespace {
 
 // A state folder with an initialized record.
-struct StateFolder {
-  StateFolder() { REQUIRE(initialize(folder.path(), kCluster, kSelf, RecordRole::voter)); }
+struct Stores {
+  Stores() { REQUIRE(initialize(folder.path(), kCluster, kSelf, RecordRole::voter)); }
 
-  RecordFile open() const {
-    auto file = RecordFile::open(folder.path(), kCluster, kSelf);
-    REQUIRE_MESSAGE(file, file.error().text);
-    return std::move(*file);
+  RecordStore open() const {
+    auto store = RecordStore::open(folder.path(), kCluster, kSelf);
+    REQUIRE_MESSAGE(store, store.error().text);
+    return std::move(*store);
   }
   RecordFile::Error error(const ClusterId& cluster = kCluster, base::NodeId self = kSelf) const {
-    const auto file = RecordFile::open(folder.path(), cluster, self);
-    REQUIRE(!file);
-    return file.error();
+    const auto store = RecordStore::open(folder.path(), cluster, self);
+    REQUIRE(!store);
+    return store.error();
   }
+  base::Result<std::string, std::string> accept_copy() const {
+    return RecordStore::read(folder.path(), kCluster, kSelf)->accept_copy();
+  }
+  std::string file(const std::string& name) const { return folder.path() + "/" + name; }
   std::string content() const {
-    std::ifstream in(record_path(folder.path()), std::ios::binary);
+    std::ifstream in(file("record2"), std::ios::binary);
     return {std::istreambuf_iterator<char>(in), {}};
   }
-  void set_content(const std::string& bytes) const { folder.write("record", bytes); }
+
+  // As a backup does, or whoever sets up another machine.
+  void copy(const std::string& from, const std::string& to) const {
+    std::filesystem::copy_file(file(from), file(to),
+                               std::filesystem::copy_options::overwrite_existing);
+  }
 
   TemporaryFolder folder;
 };
@@ -55,39 +65,50 @@ Record next(Record record, std::uint64_t ceiling) {
   return record;
 }
 
-TEST_CASE("what is written is there when the file is opened again") {
-  StateFolder state;
-  Record record = *state.open().record();
-  for (std::uint64_t ceiling = 100; ceiling < 105; ++ceiling) {
-    record = next(record, ceiling);
-    RecordFile file = state.open();
-    REQUIRE(file.write(record));
-    // The file says what it held at the start.
-    CHECK(file.record()->token_ceiling != ceiling);
+Record with_set(Record record, std::uint32_t version) {
+  MemberSet set;
+  set.format = base::kOldestFormat;
+  set.version = version;
+  set.id = version;
+  Member member;
+  member.id = kSelf;
+  member.store = record.store;
+  member.addresses.assign(2, std::string(kMemberAddressBytesMax, static_cast<char>('a' + version)));
+  set.members = {member};
+  ++record.generation;
+  record.set = std::make_shared<const MemberSet>(set);
+  record.last_active.number = version;
+  return record;
+}
+
+TEST_CASE_FIXTURE(Stores, "what is written is there when the file is opened again") {
+  Record record = open().record();
+  for (std::uint32_t version = 0; version < 5; ++version) {
+    record = version == 0 ? next(record, 100) : with_set(record, version);
+    REQUIRE(open().write(record));
+    CHECK(open().record() == record);
   }
-  CHECK(*state.open().record() == record);
-  CHECK(state.content().size() == kRecordFileBytes);
 }
 
-// The record that is found in a file with this content, which is kept in memory: thousands of files
-// on a disk are slow.
 std::optional<Record> record_of(const std::string& content) {
-  const int fd = memfd_create("record", MFD_CLOEXEC);
-  REQUIRE(fd >= 0);
-  REQUIRE(write(fd, content.data(), content.size()) == static_cast<ssize_t>(content.size()));
-  const auto file = RecordFile::adopt(fd, "record", kCluster, kSelf);
-  REQUIRE_MESSAGE(file, file.error().text);
-  return file->record();
+  return choose_set_record(base::bytes_of(content)).transform([](const SetRecord& found) {
+    return found.record;
+  });
 }
 
-// A record, the next one, and what the file holds with each of them.
+// Two records in a row, each of two sectors, and what the file holds with each of them.
 struct Step {
-  explicit Step(StateFolder& state, std::uint64_t ceiling)
-      : old_record(*state.open().record()),
-        new_record(next(old_record, ceiling)),
-        before(state.content()) {
-    REQUIRE(state.open().write(new_record));
+  Step(const Stores& state, std::uint32_t version) {
+    RecordStore running = state.open();
+    old_record = with_set(with_set(running.record(), version), version + 1);
+    REQUIRE(running.write(with_set(running.record(), version)));
+    REQUIRE(running.write(old_record));
+    new_record = with_set(old_record, version + 2);
+    before = state.content();
+    REQUIRE(running.write(new_record));
     after = state.content();
+    slot = slot_of(new_record.generation) * kSetRecordSlotBytes;
+    bytes = encode_set_record(new_record, {}).size();
   }
 
   // Whether the old record is found in this mixture of the two contents; if not, it is the new one.
@@ -102,104 +123,88 @@ struct Step {
   Record new_record;
   std::string before;
   std::string after;
+  std::size_t slot = 0;  // The place and the length of the write.
+  std::size_t bytes = 0;
 };
 
-TEST_CASE("a write into either slot that stops at any byte leaves the old record or the new one") {
-  StateFolder state;
-  for (const std::uint64_t ceiling : {1u, 2u, 3u, 4u}) {
-    const Step step(state, ceiling);
-    std::size_t old_ones = 0;
-    for (std::size_t cut = 0; cut <= kRecordFileBytes; ++cut) {
-      old_ones += step.leaves_old(step.after.substr(0, cut) + step.before.substr(cut));
+TEST_CASE_FIXTURE(
+    Stores,
+    "a write into either slot that stops at any byte leaves the old record or the new one") {
+  for (const std::uint32_t version : {1U, 4U}) {
+    const Step step(*this, version);
+    for (std::size_t cut = step.slot; cut <= step.slot + step.bytes; ++cut) {
+      const std::string mixture = step.after.substr(0, cut) + step.before.substr(cut);
+      CHECK(step.leaves_old(mixture) == (mixture != step.after));
     }
-    CHECK(old_ones > 0);
-    CHECK(old_ones <= kRecordFileBytes);
   }
 }
 
 // A disk writes sectors whole, and in any order.
-TEST_CASE("a write of which any of the sectors arrive leaves the old record or the new one") {
+TEST_CASE_FIXTURE(
+    Stores, "a write of which any of the sectors arrive leaves the old record or the new one") {
   constexpr std::size_t kSector = 512;
-  constexpr std::size_t kSectors = kRecordSlotBytes / kSector;
-  StateFolder state;
-  for (const std::uint64_t ceiling : {1u, 2u, 3u, 4u}) {
-    const Step step(state, ceiling);
-    const std::size_t slot = slot_of(step.new_record.generation) * kRecordSlotBytes;
-    for (unsigned arrived = 0; arrived < 1u << kSectors; ++arrived) {
+  for (const std::uint32_t version : {1U, 4U}) {
+    const Step step(*this, version);
+    const std::size_t sectors = (step.bytes + kSector - 1) / kSector;
+    REQUIRE(sectors > 1);
+    for (unsigned arrived = 0; arrived < 1U << sectors; ++arrived) {
       std::string mixture = step.before;
-      for (std::size_t sector = 0; sector < kSectors; ++sector) {
+      for (std::size_t sector = 0; sector < sectors; ++sector) {
         if ((arrived >> sector & 1) == 0) continue;
-        const std::size_t at = slot + sector * kSector;
+        const std::size_t at = step.slot + sector * kSector;
         mixture.replace(at, kSector, step.after, at, kSector);
       }
-      const bool all_arrived = mixture == step.after;
-      CHECK(step.leaves_old(mixture) == !all_arrived);
+      CHECK(step.leaves_old(mixture) == (mixture != step.after));
     }
   }
 }
 
-TEST_CASE("a flipped bit in one slot leaves the record of the other") {
-  StateFolder state;
-  const Record first = next(*state.open().record(), 1);
-  const Record second = next(first, 2);
-  {
-    RecordFile file = state.open();
-    REQUIRE(file.write(first));
-    REQUIRE(file.write(second));
-  }
-  const std::string good = state.content();
-  for (std::size_t at = 0; at < good.size(); ++at) {
-    std::string bad = good;
-    bad[at] = static_cast<char>(bad[at] ^ (1 << at % 8));
-    const auto found = record_of(bad);
-    REQUIRE(found);
-    const bool in_second = at / kRecordSlotBytes == slot_of(second.generation);
-    CHECK(*found == (in_second ? first : second));
+TEST_CASE_FIXTURE(Stores, "a flipped bit in one slot leaves the record of the other") {
+  const Step step(*this, 1);
+  for (const std::size_t slot : {std::size_t{0}, kSetRecordSlotBytes}) {
+    for (std::size_t at = slot; at < slot + step.bytes; ++at) {
+      std::string bad = step.after;
+      bad[at] = static_cast<char>(bad[at] ^ (1 << at % 8));
+      CHECK(step.leaves_old(bad) == (slot == step.slot));
+    }
   }
 }
 
-TEST_CASE("two damaged slots make an amnesiac that can still write") {
-  StateFolder state;
-  const Record record = *state.open().record();
+TEST_CASE_FIXTURE(Stores, "two damaged slots make an amnesiac that can still write") {
+  const StoreId before = open().record().store;
   SUBCASE("zeros") {
-    state.set_content(std::string(kRecordFileBytes, '\0'));
+    folder.write("record2", std::string(kSetRecordFileBytes, '\0'));
   }
   SUBCASE("noise") {
-    state.set_content(std::string(kRecordFileBytes, '\x5a'));
+    folder.write("record2", std::string(kSetRecordFileBytes, '\x5a'));
   }
   SUBCASE("empty") {
-    state.set_content("");
+    folder.write("record2", "");
   }
   SUBCASE("text") {
-    state.set_content("hello");
+    folder.write("record2", "hello");
   }
-  RecordFile file = state.open();
-  CHECK(!file.record());
-  CHECK(file.amnesia_advice().find("without a vote") != std::string::npos);
-  CHECK(file.write(next(record, 7)));
-  { const RecordFile closed = std::move(file); }
-  CHECK(state.open().record()->token_ceiling == 7);
-}
-
-TEST_CASE("an older copy of a slot counts until a newer one is there") {
-  StateFolder state;
-  const Record first = next(*state.open().record(), 1);
-  REQUIRE(state.open().write(first));
-  const std::string old = state.content();
-  REQUIRE(state.open().write(next(first, 2)));
-  state.set_content(old);
-  CHECK(*state.open().record() == first);
-}
-
-TEST_CASE("two daemons can not share a state folder") {
-  StateFolder state;
+  SUBCASE("missing") {
+    std::filesystem::remove(file("record2"));
+  }
   {
-    const RecordFile first = state.open();
-    const RecordFile::Error error = state.error();
-    CHECK(error.trouble == RecordFile::Trouble::in_use);
-    CHECK(error.text.find("another lockd") != std::string::npos);
+    RecordStore store = open();
+    CHECK(store.loss() == RecordStore::Loss::damaged);
+    CHECK(store.record().role == RecordRole::amnesiac);
+    CHECK(store.record().store != before);
+    CHECK(store.advice().contains("Check the disk"));
+    CHECK(store.write(next(store.record(), 7)));
   }
-  CHECK(state.open().record());
+  CHECK(open().record().token_ceiling == 7);
+}
+
+TEST_CASE_FIXTURE(Stores, "two daemons can not share a state folder") {
+  {
+    const RecordStore first = open();
+    CHECK(error().trouble == RecordFile::Trouble::in_use);
+    CHECK(error().text.contains("another lockd"));
+  }
+  CHECK(open().loss() == RecordStore::Loss::none);
 }
 
 TEST_CASE("a folder without a record says what to run") {
@@ -212,11 +217,11 @@ TEST_CASE("a folder without a record says what to run") {
   }
 }
 
-TEST_CASE("the record of another node or cluster is refused") {
-  StateFolder state;
-  CHECK(state.error(kCluster, base::NodeId{3}).trouble == RecordFile::Trouble::foreign);
-  CHECK(state.error(kCluster, base::NodeId{3}).text.find("belongs to node 2") != std::string::npos);
-  CHECK(state.error(ClusterId{9}).trouble == RecordFile::Trouble::foreign);
+TEST_CASE_FIXTURE(Stores, "the record of another node or cluster is refused") {
+  CHECK(error(kCluster, base::NodeId{3}).trouble == RecordFile::Trouble::foreign);
+  CHECK(error(kCluster, base::NodeId{3}).text.contains("belongs to node 2"));
+  CHECK(error(ClusterId{9}).trouble == RecordFile::Trouble::foreign);
+  CHECK(error(ClusterId{9}).text.contains("belongs to another cluster"));
 }
 
 TEST_CASE("what is not a file is refused") {
@@ -227,138 +232,34 @@ TEST_CASE("what is not a file is refused") {
   CHECK(file.error().trouble == RecordFile::Trouble::unusable);
 }
 
-TEST_CASE("a full disk is an error, not a lost promise") {
-  const int fd = ::open("/dev/full", O_RDWR | O_CLOEXEC);
-  REQUIRE(fd >= 0);
-  auto file = RecordFile::adopt(fd, "/dev/full", kCluster, kSelf);
-  REQUIRE(file);
-  CHECK(!file->record());
-  const auto written = file->write(initial_record(kCluster, {}, kSelf));
+TEST_CASE_FIXTURE(Stores, "a full disk is an error, not a lost promise") {
+  RecordStore running = open();
+  FileSystemFaults faults;
+  faults.steps_left = 0;
+  const auto written = running.write(next(running.record(), 1));
   REQUIRE(!written);
-  CHECK(written.error().find("No space left") != std::string::npos);
+  CHECK(written.error().contains("No space left"));
 }
 
-// A state folder with an initialized record.
-struct Stores {
-  Stores() { REQUIRE(initialize(folder.path(), kCluster, kSelf, RecordRole::voter)); }
-
-  RecordStore open() const {
-    auto store = RecordStore::open(folder.path(), kCluster, kSelf);
-    REQUIRE_MESSAGE(store, store.error().text);
-    return std::move(*store);
-  }
-  std::string file(const std::string& name) const { return folder.path() + "/" + name; }
-
-  // As a backup does, or whoever sets up another machine.
-  void copy(const std::string& from, const std::string& to) const {
-    std::filesystem::copy_file(file(from), file(to),
-                               std::filesystem::copy_options::overwrite_existing);
-  }
-
-  TemporaryFolder folder;
-};
-
-Record with_set(Record record, std::uint32_t version) {
-  MemberSet set;
-  set.version = version;
-  set.id = version;
-  Member member;
-  member.id = kSelf;
-  member.store = record.store;
-  set.members = {member};
-  ++record.generation;
-  record.set = std::make_shared<const MemberSet>(set);
-  record.last_active.number = version;
-  return record;
-}
-
-TEST_CASE_FIXTURE(Stores, "a record of the first format stays where older versions read it") {
-  Record record = open().record();
-  ++record.generation;
-  record.token_ceiling = 5;
-  REQUIRE(open().write(record));
-  CHECK(open().record() == record);
-  CHECK(open().loss() == RecordStore::Loss::none);
-  CHECK_FALSE(std::filesystem::exists(file("record2")));
-  CHECK(RecordFile::open(folder.path(), kCluster, kSelf)->record() == record);
-}
-
-TEST_CASE_FIXTURE(Stores,
-                  "with the first set it moves, and an older version finds no vote to give") {
-  Record record = with_set(open().record(), 1);
-  REQUIRE(open().write(record));
-  CHECK(open().record() == record);
-  for (std::uint32_t version = 2; version < 6; ++version) {
-    record = with_set(record, version);
-    REQUIRE(open().write(record));
-    CHECK(open().record() == record);
-  }
-  CHECK_FALSE(RecordFile::open(folder.path(), kCluster, kSelf)->record().has_value());
-}
-
-TEST_CASE_FIXTURE(Stores, "the way back to the first format makes the old file count again") {
-  const Record record = with_set(open().record(), 1);
-  REQUIRE(open().write(record));
-  Record back = record;
-  back.set = nullptr;
-  ++back.generation;
-  REQUIRE(open().write(back));
-  CHECK(open().record() == back);
-  CHECK(RecordFile::open(folder.path(), kCluster, kSelf)->record() == back);
-}
-
-TEST_CASE_FIXTURE(Stores, "a disk keeps its store id before the first set [safety rule 46]") {
-  Record record = open().record();
+TEST_CASE_FIXTURE(Stores, "a disk keeps its store id from its first start on") {
+  const StoreId of_image = RecordStore::examine(folder.path(), kCluster, kSelf)->record().store;
   SUBCASE("it has never written a set") {}
-  SUBCASE("it came back from a set that failed") {
-    RecordStore running = open();
-    REQUIRE(running.write(with_set(record, 1)));
-    record.generation += 2;
-    REQUIRE(running.write(record));
-  }
   SUBCASE("it has lost its vote") {
-    folder.write("record", "damaged");
-    record = open().record();
+    folder.write("record2", "damaged");
   }
-  for (int start = 0; start < 3; ++start) CHECK(open().record().store == record.store);
+  const StoreId store = open().record().store;
+  CHECK(store != of_image);
+  for (int start = 0; start < 3; ++start) CHECK(open().record().store == store);
 }
 
 TEST_CASE_FIXTURE(Stores, "a copy from before the first set is no disk that a set names") {
   const Record record = with_set(open().record(), 1);
-  copy("record", "backup");
-  copy("record.id", "backup.id");
+  const TemporaryFolder restored;
+  std::filesystem::copy(folder.path(), restored.path());
   REQUIRE(open().write(record));
-  std::filesystem::remove(file("record2"));
-  SUBCASE("the record alone") {}
-  SUBCASE("with its proof") {
-    copy("backup.id", "record.id");
-  }
-  copy("backup", "record");
-  CHECK(open().record().store != record.store);
-}
-
-TEST_CASE_FIXTURE(Stores, "a proof that a crash has left behind goes with the next write") {
-  const Record record = with_set(open().record(), 1);
-  std::filesystem::create_hard_link(file("record.id"), file("left"));
-  REQUIRE(open().write(record));
-  std::filesystem::rename(file("left"), file("record.id"));
-  REQUIRE(open().write(with_set(record, 2)));
-  CHECK_FALSE(std::filesystem::exists(file("record.id")));
-}
-
-TEST_CASE_FIXTURE(Stores, "a node starts without a proof, and gets a new store id") {
-  const StoreId before = open().record().store;
-  std::filesystem::remove(file("record.id"));
-  SUBCASE("it is gone") {}
-  SUBCASE("it is damaged") {
-    folder.write("record.id", "damaged");
-  }
-  SUBCASE("it cannot be written") {
-    std::filesystem::create_directory(file("record.id"));
-  }
-  const RecordStore store = open();
-  CHECK(store.record().store != before);
-  CHECK(store.record().role == RecordRole::voter);
+  const auto store = RecordStore::open(restored.path(), kCluster, kSelf);
+  CHECK(store->record().store != record.store);
+  CHECK(store->record().role == RecordRole::voter);  // It can still found a cluster.
 }
 
 TEST_CASE_FIXTURE(Stores, "a copy has no vote, and another store [safety rule 41]") {
@@ -388,7 +289,7 @@ TEST_CASE_FIXTURE(Stores, "a backup restored into the same files has no vote [sa
   {
     RecordStore running = open();
     record = running.record();
-    SUBCASE("in the first format") {}
+    SUBCASE("without a member set") {}
     SUBCASE("with a member set") {
       record = with_set(record, 1);
       REQUIRE(running.write(record));
@@ -399,14 +300,14 @@ TEST_CASE_FIXTURE(Stores, "a backup restored into the same files has no vote [sa
   fs::copy(backup.path(), folder.path(),
            fs::copy_options::recursive | fs::copy_options::overwrite_existing);
 
-  CHECK_FALSE(RecordStore::accept_copy(folder.path(), kCluster, kSelf));
+  CHECK_FALSE(accept_copy());
   {
     const RecordStore store = open();
     CHECK(store.record().role == RecordRole::amnesiac);
     CHECK(store.record().store != record.store);
     CHECK(store.advice().find("restored from a backup") != std::string::npos);
   }
-  CHECK_FALSE(RecordStore::accept_copy(folder.path(), kCluster, kSelf));
+  CHECK_FALSE(accept_copy());
   CHECK(open().loss() == RecordStore::Loss::none);
   CHECK(open().record().role == RecordRole::amnesiac);
 }
@@ -425,10 +326,10 @@ TEST_CASE_FIXTURE(Stores, "one generation marker is kept, and it may lag behind 
   REQUIRE(open().write(record));
   const auto after = markers();
   REQUIRE(after.size() == 1);
-  SUBCASE("after a power cut, or a run of an older version") {
+  SUBCASE("after a power cut") {
     std::filesystem::rename(*after.begin(), *before.begin());
   }
-  SUBCASE("after an update from an older version") {
+  SUBCASE("after it was removed") {
     std::filesystem::remove(*after.begin());
   }
   SUBCASE("beside the marker of an earlier disk") {
@@ -455,37 +356,11 @@ TEST_CASE_FIXTURE(Stores, "a copy counts again when a person accepts it") {
     }
   }
 
-  const auto accepted = RecordStore::accept_copy(folder.path(), kCluster, kSelf);
+  const auto accepted = accept_copy();
   REQUIRE_MESSAGE(accepted, accepted.error());
   CHECK(open().record().store == record.store);
   CHECK(open().record().set->id == 1);
-  CHECK_FALSE(RecordStore::accept_copy(folder.path(), kCluster, kSelf));
-}
-
-TEST_CASE_FIXTURE(Stores, "a damaged record makes a new one without a vote") {
-  const StoreId before = open().record().store;
-  folder.write("record", "damaged");
-  const RecordStore store = open();
-  CHECK(store.loss() == RecordStore::Loss::damaged);
-  CHECK(store.record().role == RecordRole::amnesiac);
-  CHECK(store.record().store != before);
-  CHECK(store.advice().find("Check the disk") != std::string::npos);
-}
-
-TEST_CASE_FIXTURE(Stores, "of two valid files the newer record counts, as after a power failure") {
-  const Record old = open().record();
-  REQUIRE(open().write(with_set(old, 1)));
-  // The old file was not retired yet.
-  REQUIRE(RecordFile::open(folder.path(), kCluster, kSelf)->write(old));
-  CHECK(open().record().set != nullptr);
-}
-
-TEST_CASE_FIXTURE(Stores, "the record of another node or cluster is refused in either file") {
-  const Record old = open().record();
-  REQUIRE(open().write(with_set(old, 1)));
-  const auto other = RecordStore::open(folder.path(), kCluster, base::NodeId{3});
-  REQUIRE_FALSE(other);
-  CHECK(other.error().trouble == RecordFile::Trouble::foreign);
+  CHECK_FALSE(accept_copy());
 }
 
 }  // namespace
@@ -576,19 +451,12 @@ class Platter {
   bool failing_ = false;
 };
 
-// What the system calls below do wrong while it exists.
-struct FileSystemFaults {
-  FileSystemFaults() { in_use = this; }
-  ~FileSystemFaults() { in_use = nullptr; }
-  FileSystemFaults(const FileSystemFaults&) = delete;
-  FileSystemFaults& operator=(const FileSystemFaults&) = delete;
-
-  bool no_birth_times = false;
-  bool no_statx = false;
-  std::string unreadable;  // The name of a file.
-
-  static inline FileSystemFaults* in_use = nullptr;
-};
+bool is_out_of_steps() {
+  FileSystemFaults* faults = FileSystemFaults::in_use;
+  if (faults == nullptr || !faults->steps_left || --*faults->steps_left >= 0) return false;
+  errno = ENOSPC;
+  return true;
+}
 
 }  // namespace
 
@@ -616,16 +484,27 @@ ssize_t pread(int fd, void* bytes, size_t size, off_t at) {
   return syscall(SYS_pread64, fd, bytes, size, at);
 }
 
+int rename(const char* from, const char* to) noexcept {
+  return is_out_of_steps() ? -1 : renameat(AT_FDCWD, from, AT_FDCWD, to);
+}
+
+int unlink(const char* path) noexcept {
+  return is_out_of_steps() ? -1 : unlinkat(AT_FDCWD, path, 0);
+}
+
 int fdatasync(int fd) {
+  if (is_out_of_steps()) return -1;
   return Platter::in_use ? Platter::in_use->sync(fd) : static_cast<int>(syscall(SYS_fdatasync, fd));
 }
 
 int fsync(int fd) {
+  if (is_out_of_steps()) return -1;
   return Platter::in_use ? Platter::in_use->sync(fd) : static_cast<int>(syscall(SYS_fsync, fd));
 }
 
 // It may be full, after a part was written.
 ssize_t pwrite(int fd, const void* bytes, size_t size, off_t at) {
+  if (is_out_of_steps()) return -1;
   Platter* disk = Platter::in_use;
   if (disk != nullptr && disk->fails()) {
     size = disk->draw(size);
@@ -647,6 +526,7 @@ namespace {
 
 Record with_itself(Record record) {
   MemberSet set;
+  set.format = base::kOldestFormat;
   Member member;
   member.id = kSelf;
   member.store = record.store;
@@ -667,7 +547,7 @@ TEST_CASE_FIXTURE(Stores, "a record keeps its vote when birth times come or go [
   }
 }
 
-TEST_CASE_FIXTURE(Stores, "a record that 0.3.0 wrote without statx keeps its vote") {
+TEST_CASE_FIXTURE(Stores, "a record that does not name its file keeps its vote") {
   const Record record = with_set(open().record(), 2);
   REQUIRE(open().write(record));
   folder.write("record2", base::text_of(encode_set_record(record, FileMark{})));
@@ -692,13 +572,10 @@ TEST_CASE_FIXTURE(Stores, "without birth times a copy is still known by its inod
 TEST_CASE_FIXTURE(Stores, "a read error refuses the start, and costs no vote [safety rule 41]") {
   Record record = open().record();
   std::string name;
-  SUBCASE("in the first file") {
+  SUBCASE("in the lock file") {
     name = "record";
   }
-  SUBCASE("in its proof") {
-    name = "record.id";
-  }
-  SUBCASE("in the second file") {
+  SUBCASE("in the record") {
     name = "record2";
     record = with_set(record, 1);
     REQUIRE(open().write(record));
