@@ -1,6 +1,6 @@
 """Uses the features of the newest cluster format, so that the samples contain them.
 
-tests/unit/lockd/sent_before_test.cc and tests/cluster/released_test.py expect the names and numbers in this file."""
+tests/unit/lockd/sent_before_test.cc and tests/cluster/migration_test.py expect the names and numbers in this file."""
 
 import contextlib
 import json
@@ -121,6 +121,9 @@ class Workload:
     def change_settings(self) -> None:
         self.lockctl("raise-tokens", "--above", str(TOKEN_FLOOR))
         self.lockctl("lockspace", "retain", "volumes", "--dead-writers", "--repair")
+        self.lockctl("rules", "add", "deny", "user:4242", "lock", "billing/*")
+        self.lockctl("members", "set-name", "2", "second")
+        self.lockctl("members", "set-sessions", "500")
         h.call(h.LOCKCTL, "restore", "/dev/stdin", input=json.dumps(self.lockctl("export")), env=self.environment)
         self.cluster.await_service(self.cluster.nodes)
 
