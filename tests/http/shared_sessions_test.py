@@ -2,7 +2,9 @@
 
 import http.client
 import http.server
+import os
 import signal
+import subprocess
 import threading
 
 import pytest
@@ -285,12 +287,13 @@ def test_locks_elections_and_barriers_work_with_the_last_release(released, start
 
 @pytest.mark.timed
 @each_client
-def test_an_outdated_server_refuses_elections_and_barriers_with_the_remedy(name, start_cluster, start_web, start_clients,
-                                                                           tmp_path):
-    cluster = start_cluster(0, STEADY)
-    cluster.versions[1] = h.released(h.OUTDATED_RELEASE)
-    cluster.found([1])
-    [client] = start_clients([name], start_web(cluster, build=released_server(tmp_path, h.OUTDATED_RELEASE)).url)
+def test_an_outdated_server_refuses_elections_and_barriers_with_the_remedy(name, start_driver, stack, tmp_path):
+    command = [h.released_file(h.OUTDATED_RELEASE, "lockd"), "--dev", "--http", "127.0.0.1:0"]
+    daemon = stack.enter_context(h.Daemon(command, tmp_path / "log", stdout=subprocess.PIPE, text=True,
+                                          env=os.environ | {"TMPDIR": str(tmp_path)}))
+    variables = dict(daemon.stdout.readline().strip().split("=") for _ in range(3))
+    client = start_driver(name)
+    client.connect(variables["RINGLOCK_URL"], token=variables["RINGLOCK_TOKEN"])
     for words in (("take", "leader", "e", "forever", "me"), ("barrier", "b", 1, "v", "forever")):
         assert client.ask(*words) == "error unsupported"
         assert "update lockd-web if it is older than version 0.11.0" in client.ask("message")
