@@ -41,16 +41,19 @@ def test_outdated_volumes_are_refused_until_they_are_migrated(networks: Any, sta
     assert refused.returncode == 78 and "lockd init --migrate" in refused.stderr
     assert files_of(pods, 3) == stored
 
-    for _ in range(2):  # The init container runs again whenever its pod restarts.
+    def start_all() -> None:
         for node in NODES:
             run_init_container(pods, node)
         pods.spawn_all(*NODES)
         pods.await_service(NODES)
         assert pods.token(1) > before and all(pods.status(node)["voter"] for node in NODES)
-        pods.kill(*NODES)
+
+    start_all()
+    pods.kill(*NODES)
+    start_all()  # The init container runs again whenever its pod restarts.
 
     pods.lose_volume(3)
     run_init_container(pods, 3)
     assert not files_of(pods, 3)
-    pods.spawn_all(*NODES)
+    pods.spawn_all(3)
     pods.await_advice(1, "lockctl members replace 3")

@@ -12,7 +12,7 @@ JOURNAL_LINES = 40
 HOLD = "/var/lib/lockd/format-hold"
 # After a refusal, apt leaves the trigger of ldconfig to its next run.
 STATE = f"""dpkg --triggers-only --pending >/dev/null
-dpkg --list '*ringlock*' 'liblock*'; dpkg --audit; lockd --version; lockctl --version; ls {HOLD} || true
+dpkg --list | grep -E '^.[^n] .*(ringlock|liblock)'; dpkg --audit; lockd --version; lockctl --version; ls {HOLD} || true
 systemctl show --property MainPID lockd ringlock-agent lockd-web"""
 
 
