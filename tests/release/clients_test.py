@@ -13,7 +13,7 @@ import pytest
 
 import harness as h
 import release_files as files
-from client_packages import BUILD_SECONDS, JAVA, ROOT, SOURCES, VERSION, require_go, require_version
+from client_packages import BUILD_SECONDS, JAVA, ROOT, SOURCES, VERSION, require_go, require_java, require_node
 from release_files import block
 from user_systems import System, on_arm64
 
@@ -79,7 +79,7 @@ class Project:
     def use_maven(self):
         """Maven keeps its downloads between runs, but forgets our artefacts."""
         h.require_programs("mvn")
-        require_version("javac", "--version", (25,))
+        require_java()
         repository = Path(h.BUILD, "maven-repository")
         shutil.rmtree(repository / "ringlock", ignore_errors=True)
         self.environment["MAVEN_OPTS"] = f"-Dmaven.repo.local={repository} -XX:TieredStopAtLevel=1"
@@ -131,7 +131,7 @@ def run_first_program(project, page, language, name):
 
 
 def test_npm_installs_the_package(project):
-    require_version("node", "--version", (26,))
+    require_node()
     project.download(files.NPM_PACKAGE)
     project.do(f"npm init --yes\n{block('docs/start/node.md', 'sh')}")
     run_first_program(project, "docs/start/node.md", "js", "report.mjs")
