@@ -6,9 +6,26 @@
 #include "base/mutant.h"
 
 namespace lockd {
+namespace {
+
+// A daemon that can read our formats, and has merely missed their rise, catches up in the ring.
+// That is impossible if its epochs have no member set [safety rule 143].
+bool is_outdated(const OwnCluster& own, const Notice& notice) {
+  if (MUTANT("outdated_notice_admits")) return false;
+  if (notice.reads < kOldestFormat) return true;
+  return notice.in_use < kOldestFormat && notice.epoch != 0 &&
+         (notice.epoch >= own.epoch || notice.founded.sequence == 0);
+}
+
+}  // namespace
 
 void Neighbours::hear(base::Instant now, const Notice& notice) {
   too_old_.erase(notice.sender.node);
+  if (const auto found = excluded_.find(notice.sender.node); found != excluded_.end()) {
+    const Excluded& excluded = found->second;
+    const bool is_unchanged = excluded.daemon == notice.sender && notice.in_use < kOldestFormat;
+    if (!excluded.has_history_without_set || !is_unchanged) excluded_.erase(found);
+  }
   if (heard_.size() >= kNeighboursMax && heard_.count(notice.sender.node) == 0) {
     heard_.erase(std::min_element(heard_.begin(), heard_.end(), [](const auto& a, const auto& b) {
       return a.second.at.boot < b.second.at.boot;
@@ -39,6 +56,24 @@ void Neighbours::learn_format(base::NodeId node, Format reads, Format in_use) {
   }
 }
 
+void Neighbours::exclude(Excluded excluded) {
+  const base::NodeId node = excluded.daemon.node;
+  excluded_.insert_or_assign(node, std::move(excluded));
+}
+
+std::map<base::NodeId, std::string> Neighbours::outdated(base::Instant now, const OwnCluster& own,
+                                                         const MemberSetPtr& set) const {
+  std::map<base::NodeId, std::string> nodes;
+  for (const auto& [node, excluded] : excluded_) {
+    if (set == nullptr || set->find(node) != nullptr) nodes[node] = excluded.program;
+  }
+  for (const auto& [node, heard] : heard_) {
+    if (heard.is_recent(now) && !heard.notice.removed && is_outdated(own, heard.notice))
+      nodes[node] = heard.notice.program;
+  }
+  return nodes;
+}
+
 // The notice with the latest epoch, if that is later than ours. Among notices of the same epoch the
 // most recent one counts, because the sender of an older one may have died.
 const Notice* Neighbours::knows_better(const OwnCluster& own) const {
@@ -61,6 +96,10 @@ const Notice* Neighbours::keeps_out(const OwnCluster& own) const {
 
 // Of another cluster, or too old for this one.
 bool Neighbours::is_stranger(const OwnCluster& own, base::NodeId node) const {
+  if (excluded_.contains(node)) return true;
+  if (own.reads >= kOldestFormat && heard_.contains(node) &&
+      is_outdated(own, heard_.at(node).notice))
+    return true;
   if (own.in_use < kFormatOfSets || MUTANT("strangers_are_let_in")) return false;
   if (too_old_.count(node) != 0) return true;
   const auto heard = heard_.find(node);

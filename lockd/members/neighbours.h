@@ -1,11 +1,12 @@
 // Tracks the daemons outside this node's ring, and decides which of them may join it. Lock safety
-// does not depend on these decisions [safety rules 37, 44, 45].
+// does not depend on these decisions [safety rules 37, 44, 45, 143].
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <map>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "base/ids.h"
@@ -21,6 +22,7 @@ struct OwnCluster {
   std::uint64_t epoch = 0;  // The number of the last one known active.
   Format in_use = kFormatOfLists;
   bool settled = false;  // It is in an active epoch, and no change of members is under way.
+  Format reads = kNewestFormat;
 };
 
 // The sender has our key and uuid, but its cluster was founded separately.
@@ -55,6 +57,20 @@ class Neighbours {
   // stays outside until its next notice, because members of one ring send each other none.
   void learn_format(base::NodeId node, Format reads, Format in_use);
 
+  // A member of the ring has made this node decline a round. It stays outside until its next
+  // notice, or longer if it has a history without a member set, which a notice may not show.
+  struct Excluded {
+    base::Processor daemon;
+    std::string program;
+    bool has_history_without_set = false;
+  };
+  void exclude(Excluded excluded);
+
+  // The nodes that have to be updated or migrated before they can join, with their versions if
+  // those are known. Silent nodes are left out unless `set` is null or names them.
+  std::map<base::NodeId, std::string> outdated(base::Instant now, const OwnCluster& own,
+                                               const MemberSetPtr& set) const;
+
   // Updates `nodes`, the nodes allowed in this node's ring, from better-informed neighbours. A
   // neighbour determines the members if it is in a later epoch of this cluster, or in a cluster
   // while this node is in none. If it does not list this node, this node stays alone. Until the set
@@ -79,7 +95,8 @@ class Neighbours {
   bool is_stranger(const OwnCluster& own, base::NodeId node) const;
 
   std::map<base::NodeId, Heard> heard_;
-  std::set<base::NodeId> too_old_;
+  std::set<base::NodeId> too_old_;  // For the format in use.
+  std::map<base::NodeId, Excluded> excluded_;
 };
 
 }  // namespace lockd

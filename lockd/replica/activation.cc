@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "lockd/replica/digest_watch.h"
 #include "lockd/replica/mix.h"
+#include "lockd/replica/outdated.h"
 #include "lockd/replica/token_budget.h"
 
 namespace lockd {
@@ -106,9 +107,13 @@ void Activation::on(const Processor& origin, ExchangeWithSets&& m) {
 }
 
 bool Activation::on(const Processor& origin, Exchange&& m) {
-  if (!round_ || !round_->add(origin, std::move(m)) || ring_.in_transition()) {
-    return false;
-  }
+  if (!round_ || !round_->add(origin, std::move(m))) return false;
+
+  // The others may activate an epoch without this node, which then must not refute it. That is so
+  // even if the ring is ending, because they may have got further [safety rules 15, 143].
+  if (round_->is_declined() && !MUTANT("declined_round_is_refuted"))
+    forgotten_ = std::max(forgotten_, highest_possible_attempt(round_->exchanges()));
+  if (ring_.in_transition()) return false;
   compare_claims();
   if (ring_.stop_reason()) {
     return false;

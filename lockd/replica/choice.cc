@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 
 #include "base/mutant.h"
 #include "lockd/replica/format1/format1.h"
+#include "lockd/replica/outdated.h"
 
 namespace lockd {
 namespace {
@@ -32,6 +34,9 @@ std::vector<Disk> as_if_in(const MemberSet& set, std::vector<Disk> disks) {
 
 base::Result<Choice, NoChoice> choose(const ReplicaConfig& config, const evs::Configuration& ring,
                                       const Exchanges& exchanges) {
+  if (config.reads >= kOldestFormat &&
+      std::ranges::any_of(std::views::values(exchanges), is_outdated))
+    return base::error(NoChoice::declined);
   if (config.reads >= kFormatOfSets) {
     if (auto by_sets = choose_by_sets(config, ring, exchanges)) return std::move(*by_sets);
   }

@@ -63,6 +63,7 @@ enum class NoChoice : std::uint8_t {
   record_full,              // The voting record has no room for another attempt in doubt.
   not_all_here,             // There is no cluster yet, and a founding node is absent.
   two_clusters,             // A member belongs to another cluster.
+  declined,  // This version cannot take part, but the others may go on [safety rule 143].
 };
 
 base::Result<Choice, NoChoice> choose(const ReplicaConfig& config, const evs::Configuration& ring,

@@ -22,6 +22,7 @@ class Electing {
 
   std::optional<base::Result<Choice, NoChoice>> choose() {
     if (united_.two_clusters()) return wrong(NoChoice::two_clusters);
+    if (!can_run_known_sets()) return wrong(NoChoice::declined);
     const bool by_sets = united_.in_use() >= kFormatOfSets;
     const bool founds = united_.last_active().number == 0;
     if (!by_sets && !all_know_sets()) return std::nullopt;
@@ -41,6 +42,7 @@ class Electing {
     } else {
       go_on();
     }
+    if (!can_run(basis_.set) || !can_run_donor()) return wrong(NoChoice::declined);
     if (basis_.set->format >= feature::clock_tokens.format) raise_token_base();
     if (basis_.set->format >= feature::shared_drift.format) choose_drift();
     if (basis_.set->format >= feature::session_leases.format) choose_leases(founds);
@@ -51,6 +53,27 @@ class Electing {
  private:
   static std::optional<base::Result<Choice, NoChoice>> wrong(NoChoice why) {
     return base::Result<Choice, NoChoice>(base::error(why));
+  }
+
+  bool can_run(const MemberSetPtr& set) const {
+    if (config_.reads < kOldestFormat) return true;
+    return set != nullptr && (set->format >= kOldestFormat || MUTANT("old_format_is_chosen")) &&
+           (set->format <= config_.reads || MUTANT("unknown_format_is_chosen"));
+  }
+
+  // The attempt would write these sets into the record, and any of them may be chosen later.
+  bool can_run_known_sets() const {
+    if (config_.reads < kOldestFormat) return true;
+    return (united_.last_active().number == 0 || can_run(united_.last_set())) &&
+           std::ranges::all_of(united_.in_doubt(),
+                               [&](const Attempt& attempt) { return can_run(attempt.basis->set); });
+  }
+
+  // A table keeps the format of its epoch, even if that was void or its set has been migrated.
+  bool can_run_donor() const {
+    if (config_.reads < kOldestFormat) return true;
+    if (!choice_.donor || MUTANT("table_of_any_format_donates")) return true;
+    return can_run(exchanges_.at(choice_.holders.front()).sets->labelled->basis->set);
   }
 
   bool all_know_sets() const {

@@ -42,9 +42,9 @@ struct ReplicaConfig {
   // the members while the cluster uses the first format, and they found the member set.
   std::vector<ReplicaNode> nodes;
 
-  // The highest format that is used if all others can read it too; only tests and old versions have
-  // the first. And what this node tells of itself then.
-  Format reads = kFormatOfLists;
+  // The highest format that this node reads, and what else it reports about itself. Only tests
+  // lower the format, to stand in for the last release.
+  Format reads = kNewestFormat;
   std::string program;  // Its version, for people.
   std::string name;
   std::vector<std::string> addresses;

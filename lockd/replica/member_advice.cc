@@ -1,6 +1,8 @@
 #include "lockd/replica/member_advice.h"
 
 #include <algorithm>
+#include <map>
+#include <ranges>
 #include <vector>
 
 #include "base/fixed_phrases.h"
@@ -49,6 +51,17 @@ std::string before_sets(const ReplicaStatus& status, const std::vector<base::Nod
            "same id, and start it";
   }
   return "";
+}
+
+// `outdated` has the versions of the nodes, where they are known.
+std::string about_outdated(const std::map<base::NodeId, std::string>& outdated) {
+  const std::vector nodes(std::from_range, std::views::keys(outdated));
+  const bool one = nodes.size() == 1;
+  const std::string& version = outdated.begin()->second;
+  return nodes_in_words(nodes) + (one && !version.empty() ? " (version " + version + ")" : "") +
+         (one ? " uses" : " use") + " a cluster format below " + std::to_string(kOldestFormat) +
+         ", which this version no longer supports. Stop lockd there, update it, run \"lockd init "
+         "--migrate --config FILE\", and start it again";
 }
 
 // A member that is here with another disk than the one that votes for it.
@@ -169,6 +182,14 @@ std::string advice_on_members(Instant now, const Replica& replica,
            "--join --config FILE\" here, start lockd, and run on a member: lockctl members add " +
            self + " ADDRESS";
   }
+  // While a ring is forming, advice would be taken for the reason why it is not active yet.
+  if (replica.table() != nullptr || status.no_quorum || status.not_founded || status.declined) {
+    const auto outdated = replica.neighbours().outdated(now, own, replica.member_set());
+    if (!outdated.empty()) return about_outdated(outdated);
+  }
+  if (status.declined) {
+    return "this version of lockd does not support the cluster's format; update it on this node";
+  }
   if (const Notice* better = replica.neighbours().keeps_out(own)) {
     return nodes_in_words({&better->sender.node, 1}) +
            " reports that this node is not a member. To add this node, run there: lockctl members "
@@ -245,6 +266,10 @@ std::string what_keeps_out(Instant now, const Replica& replica, base::NodeId nod
     return nodes_in_words({&node, 1}) +
            " was removed, and still has its old voting record. Stop lockd there, run \"lockd init "
            "--join --config FILE\", start it, and try again";
+  }
+  if (const auto outdated = replica.neighbours().outdated(now, own, replica.member_set());
+      outdated.contains(node)) {
+    return about_outdated({{node, outdated.at(node)}});
   }
   if (notice.reads < own.in_use) {
     return nodes_in_words({&node, 1}) + " runs version " + notice.program +

@@ -74,6 +74,7 @@ struct ReplicaStatus {
   bool lists_differ = false;  // The files of those in the ring name other nodes or votes.
   bool no_quorum = false;     // All have spoken, and have too few votes.
   std::vector<base::NodeId> too_old;  // In the ring, with versions that know no member sets.
+  bool declined = false;              // This version cannot run the ring's round [safety rule 143].
   bool two_clusters = false;          // Somebody in the ring is of another cluster.
   bool removed = false;               // This node was a member, and is none any more.
   std::optional<Epoch> epoch;         // The active one, or that of the table held.

@@ -8,6 +8,7 @@
 #include "evs/config.h"
 #include "lockd/members/member_change.h"
 #include "lockd/replica/mix.h"
+#include "lockd/replica/outdated.h"
 
 namespace lockd {
 
@@ -36,7 +37,19 @@ void RingMembers::on_exchanges() {
     neighbours_.learn_format(processor.node, told.sets ? told.sets->reads : kFormatOfLists,
                              own_cluster().in_use);
   }
+  exclude_outdated();
   find_ring_nodes();
+}
+
+// This ends the ring of a declined round, so that the remaining nodes can try again.
+void RingMembers::exclude_outdated() {
+  const std::optional<Round>& round = activation_.round();
+  if (!round || !round->is_declined() || MUTANT("declined_ring_stays")) return;
+  for (const auto& [processor, told] : round->exchanges()) {
+    if (processor == self_ || !may_cause_decline(told)) continue;
+    neighbours_.exclude(
+        {processor, told.sets ? told.sets->program : "", has_history_without_set(told)});
+  }
 }
 
 void RingMembers::on_activate() {
@@ -90,7 +103,9 @@ Format RingMembers::known_format() const {
 Format RingMembers::format_to_advertise() const {
   if (!holds_format_ || MUTANT("format_hold_ignored")) return config_.reads;
   const Format known = known_format();
-  return known == 0 ? config_.reads : std::min(known, config_.reads);
+  if (known == 0) return config_.reads;
+  if (MUTANT("held_node_reports_old_format")) return known;
+  return std::min(std::max(known, kOldestFormat), config_.reads);
 }
 
 SetsClaim RingMembers::sets_claim() const {
@@ -237,6 +252,7 @@ bool RingMembers::is_removed() const {
 OwnCluster RingMembers::own_cluster() const {
   OwnCluster own;
   own.self = self_;
+  own.reads = config_.reads;
   MemberSetPtr set;
   if (const std::optional<Record>& record = keeper_.durable()) {
     own.epoch = record->last_active.number;
@@ -271,7 +287,9 @@ Notice RingMembers::notice() const {
 void RingMembers::handle_notice(Instant now, const Notice& notice) {
   if (notice.sender.node == self_.node || config_.reads < kFormatOfSets) return;
   neighbours_.hear(now, notice);
-  if (notice.epoch != 0 && !is_of_another_cluster(own_cluster(), notice))
+  exclude_outdated();  // A notice that was delayed must not keep a declined ring together.
+  if (notice.epoch != 0 && notice.in_use >= kOldestFormat &&
+      !is_of_another_cluster(own_cluster(), notice))
     format_in_notices_ = std::max(format_in_notices_, notice.in_use);
   if (!is_removed() && must_yield_to(notice)) {
     yielded_ = removed_ = true;

@@ -50,6 +50,7 @@ class RingMembers : private ReplicaContext {
   bool knows_sets() const;
   Format format_to_advertise() const;
   SetsClaim sets_claim() const;
+  void exclude_outdated();
   void tell_confirmed();
   void end_change();
   void record_removal();

@@ -38,6 +38,7 @@ class Round {
   // Null until everybody has spoken, and if there is no choice to be made.
   const Choice* choice() const;
   std::optional<NoChoice> no_choice() const;
+  bool is_declined() const { return no_choice() == NoChoice::declined; }
 
   // The ACTIVATE to send: when all who may count have written, or, without patience, when a
   // majority has.

@@ -62,6 +62,7 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
     status.not_founded = activation_.round()->no_choice() == NoChoice::not_all_here;
     status.listens = status.not_founded && members_.listens_first();
     if (status.not_founded) status.votes_needed = config_.all_votes();
+    status.declined = activation_.round()->is_declined();
     status.two_clusters = activation_.round()->no_choice() == NoChoice::two_clusters;
   }
   if (epoch_.table) {

@@ -150,6 +150,53 @@ TEST_CASE_FIXTURE(Fixture, "a downgraded node stays outside even if it has sent 
   }
 }
 
+TEST_CASE_FIXTURE(Fixture, "a notice keeps an outdated node outside [safety rule 143]") {
+  Notice notice = notice_of(2, own.epoch - 1, {NodeId{2}, NodeId{3}});
+  notice.in_use = kOldestFormat - 1;
+  bool is_outdated = true;
+  SUBCASE("it has only missed the rise") {
+    is_outdated = false;
+  }
+  SUBCASE("it has no history") {
+    own = {.self = own.self, .founded = {}};
+    notice.founded = {};
+    notice.epoch = 0;
+    notice.in_use = own.in_use;
+    is_outdated = false;
+  }
+  SUBCASE("its epoch is not behind") {
+    notice.epoch = own.epoch;
+  }
+  SUBCASE("its epoch had no member set") {
+    notice.founded = {};
+  }
+  SUBCASE("it cannot read the oldest format, and neither node has a cluster") {
+    own = {.self = own.self, .founded = {}};
+    notice.founded = {};
+    notice.epoch = 0;
+    notice.reads = kOldestFormat - 1;
+  }
+  neighbours.hear(now, notice);
+  CHECK((corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{3}}) == is_outdated);
+  CHECK(neighbours.outdated(now, own, nullptr).contains(NodeId{2}) == is_outdated);
+  now.boot += std::chrono::minutes(1);
+  CHECK(neighbours.outdated(now, own, nullptr).empty());
+}
+
+TEST_CASE_FIXTURE(Fixture, "a history without a set keeps a daemon outside until it restarts") {
+  neighbours.exclude({neighbour(2), "0.11.0", true});
+  Notice notice = notice_of(2, 0, {});
+  notice.founded = {};
+  notice.in_use = OwnCluster().in_use;
+  neighbours.hear(now, notice);
+  CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{3}});
+  CHECK(neighbours.outdated(now, own, nullptr).contains(NodeId{2}));
+  CHECK(neighbours.outdated(now, own, std::make_shared<MemberSet>()).empty());  // It was removed.
+  notice.sender.incarnation = base::Incarnation{99};
+  neighbours.hear(now, notice);
+  CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{2}, NodeId{3}});
+}
+
 TEST_CASE_FIXTURE(Fixture, "a notice from before an update does not shut the updated node out") {
   neighbours.hear(now, notice_of(2, 1, {}));
   neighbours.learn_format(NodeId{2}, kNewestFormat, own.in_use);

@@ -54,7 +54,6 @@ struct Scene {
       config.nodes.push_back({base::NodeId{i}, 1, false});
     }
     config.self = base::NodeId{1};
-    config.reads = kNewestFormat;
     here.id = ring(100);
   }
 

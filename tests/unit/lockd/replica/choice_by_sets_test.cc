@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "lockd/replica/outdated.h"
 #include "lockd/replica/round.h"
 #include "lockd/replica/united.h"
 #include "tests/unit/lockd/lives.h"
@@ -65,7 +66,6 @@ struct Scene {
   Scene() {
     for (std::uint32_t i = 1; i <= 3; ++i) config.nodes.push_back({base::NodeId{i}, 1, false});
     config.self = base::NodeId{1};
-    config.reads = kNewestFormat;
     here.id = {5000, base::NodeId{1}, 555};
   }
 
@@ -412,6 +412,101 @@ TEST_CASE("a founder that is still listening, or has no record, postpones the fo
     scene.at(3).sets->has_record = false;
   }
   CHECK(scene.choose().error() == NoChoice::not_all_here);
+}
+
+// Three members of a cluster in the newest format, whose last epoch was 7.
+struct Current : Scene {
+  Current() {
+    for (const std::uint32_t node : {1U, 2U, 3U}) member(node, 7, kThree);
+  }
+
+  static MemberSetPtr in_format(Format format) {
+    MemberSet set = *kThree;
+    set.format = format;
+    return shared(set);
+  }
+
+  bool is_declined() const {
+    const auto choice = choose();
+    return !choice && choice.error() == NoChoice::declined;
+  }
+
+  bool only_third_is_blamed() {
+    return !may_cause_decline(at(1)) && !may_cause_decline(at(2)) && may_cause_decline(at(3));
+  }
+};
+
+TEST_CASE_FIXTURE(Current, "a round with an outdated member is declined [safety rule 143]") {
+  SUBCASE("it cannot read the oldest format") {
+    at(3).sets->reads = kOldestFormat - 1;
+  }
+  SUBCASE("it knows no member sets") {
+    at(3).sets.reset();
+  }
+  SUBCASE("its last epoch had no set") {
+    at(3).record->last_active = epoch(5);
+    at(3).sets->set = nullptr;
+  }
+  SUBCASE("one of its attempts had no set") {
+    at(3).record->attempts = {Attempt{epoch(5), {}}};
+  }
+  CHECK(is_declined());
+  CHECK(only_third_is_blamed());
+}
+
+TEST_CASE_FIXTURE(Current, "a round that needs an older format is declined [safety rule 143]") {
+  const MemberSetPtr old = in_format(kOldestFormat - 1);
+  SUBCASE("the last active epoch has it") {
+    at(3).record->last_active = epoch(8);
+    at(3).sets->set = old;
+  }
+  SUBCASE("an attempt in doubt has it") {
+    told.erase(life(2));
+    at(3).record->attempts = {attempt(8, old, epoch(7), old)};
+    fresh(2).sets->store = store(22);
+  }
+  SUBCASE("the others have migrated the set, but the donor has it") {
+    holds(3, attempt(7, old, epoch(6), old), false);
+  }
+  CHECK(is_declined());
+  CHECK(only_third_is_blamed());
+}
+
+TEST_CASE_FIXTURE(Current, "a round that needs an unknown format is declined [safety rule 143]") {
+  config.reads = kOldestFormat;
+  CHECK(is_declined());
+}
+
+TEST_CASE_FIXTURE(Current, "a member that has only missed the rise of the format catches up") {
+  const MemberSetPtr old = in_format(kOldestFormat - 1);
+  at(3).sets->reads = kOldestFormat;
+  at(3).record->last_active = epoch(5);
+  at(3).sets->set = old;
+  holds(3, attempt(5, old, epoch(4), old));
+  CHECK(choose()->basis->set == kThree);
+}
+
+TEST_CASE_FIXTURE(Current, "every epoch in an EXCHANGE bounds a declined round [safety rule 143]") {
+  const Attempt ninth = attempt(9, kThree, epoch(7), kThree);
+  SUBCASE("written") {
+    at(3).record->attempts = {ninth};
+  }
+  SUBCASE("delivered") {
+    at(3).delivered = {{ninth, false}};
+  }
+  SUBCASE("void") {
+    at(3).sets->overruled = {{ninth.epoch, kThree->id}};
+  }
+  SUBCASE("the last one of a plain EXCHANGE") {
+    at(3).record->last_active = ninth.epoch;
+    at(3).sets.reset();
+  }
+  SUBCASE("the table of a plain EXCHANGE") {
+    at(3).table.emplace().label.epoch = ninth.epoch;
+    at(3).sets.reset();
+  }
+  at(2).forgotten = 20;  // Nodes that decline together must not drive each other's numbers up.
+  CHECK(highest_possible_attempt(told) == 10);
 }
 
 }  // namespace

@@ -16,7 +16,6 @@ World::World(std::size_t n, const Tweak& tweak) {
     config.nodes.push_back({NodeId{static_cast<std::uint32_t>(i)}, 1, false});
   }
   config.cluster.fill(7);
-  config.reads = kNewestFormat;
   config.digest_interval = 2;
   if (tweak) {
     tweak(config);

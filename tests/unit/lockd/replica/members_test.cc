@@ -34,6 +34,10 @@ std::vector<std::uint32_t> ring_nodes(World& world, std::uint32_t node) {
   return ids;
 }
 
+std::string advice_at(World& world, std::uint32_t node) {
+  return advice_on_members(world.now(world[node]), world.replica(node), {});
+}
+
 MemberWish wish(MemberWish::Kind kind, std::uint32_t node, std::uint8_t votes = 1) {
   MemberWish wish;
   wish.kind = kind;
@@ -498,6 +502,7 @@ TEST_CASE("a node that cannot read the format stays outside until it is updated 
   world.install({1, 2, 3});
   world.carry_changes();
   CHECK(phase(world, 1) == ReplicaPhase::active);
+  CHECK(advice_at(world, 3).contains("update it on this node"));
   CHECK(ring_nodes(world, 1) == std::vector<std::uint32_t>{1, 2});
 
   world.crash(3);
@@ -505,6 +510,107 @@ TEST_CASE("a node that cannot read the format stays outside until it is updated 
   world.start(3);
   world.replica(1).handle_notice(world.now(world[1]), world.replica(3).notice());
   CHECK(ring_nodes(world, 1) == std::vector<std::uint32_t>{1, 2, 3});
+}
+
+// To `node`, the EXCHANGE of `old` looks like that of version 0.10.0.
+void show_as_outdated(World& world, std::uint32_t node, std::uint32_t old) {
+  world[node].damage = [store = world[old].disk->store](Buffer& payload) {
+    std::optional<RingMessage> message = decode_ring_message(payload);
+    auto* told = std::get_if<ExchangeWithSets>(&message->body);
+    if (told == nullptr || told->exchange.sets->store != store) return;
+    told->exchange.sets->reads = kOldestFormat - 1;
+    told->exchange.sets->program = "0.10.0";
+    payload = encode(*message);
+  };
+}
+
+TEST_CASE("a majority leaves an outdated node out, names it, and goes on [safety rule 143]") {
+  Founded world;
+  const Notice delayed = world.replica(3).notice();
+  const Record before = *world[1].disk;
+  for (const std::uint32_t node : {1U, 2U}) show_as_outdated(world, node, 3);
+  world.install({1, 2, 3});
+  world.run(1s);
+  CHECK(phase(world, 1) == ReplicaPhase::inactive);
+  CHECK(world[1].disk == before);
+  world.replica(1).handle_notice(world.now(world[1]), delayed);
+  for (const std::uint32_t node : {1U, 2U})
+    CHECK(ring_nodes(world, node) == std::vector<std::uint32_t>{1, 2});
+
+  world.install({1, 2});
+  world.settle();
+  CHECK(phase(world, 1) == ReplicaPhase::active);
+  CHECK(advice_at(world, 1) ==
+        "node 3 (version 0.10.0) uses a cluster format below 13, which this version no longer "
+        "supports. Stop lockd there, update it, run \"lockd init --migrate --config FILE\", and "
+        "start it again");
+
+  world.crash(3);
+  world.start(3);
+  world.replica(1).handle_notice(world.now(world[1]), world.replica(3).notice());
+  CHECK(ring_nodes(world, 1) == std::vector<std::uint32_t>{1, 2, 3});
+  CHECK(advice_at(world, 1).empty());
+}
+
+TEST_CASE("no cluster is founded with an outdated node [safety rule 143]") {
+  World world(2);
+  show_as_outdated(world, 1, 2);
+  world.start_all();
+  world.run(1s);
+  CHECK(world[1].disk->attempts.empty());
+  CHECK(ring_nodes(world, 1) == std::vector<std::uint32_t>{1});
+  world.install({1});
+  world.settle();
+  CHECK(advice_at(world, 1).starts_with("node 2 (version 0.10.0) uses"));
+}
+
+TEST_CASE("a node does not refute an epoch whose round it has declined [safety rule 143]") {
+  Founded world;
+  world.run(100ms);
+  show_as_outdated(world, 3, 1);
+  world.power = [](Host& host) {
+    host.disk_stuck = host.writing->record.attempts.empty();  // No record says "active".
+    return !host.disk_stuck;
+  };
+  world.install({1, 2, 3});
+  world.order(1);
+  SUBCASE("it declines in the regular configuration") {}
+  SUBCASE("it declines in the transitional configuration") {
+    world[3].frozen = true;
+  }
+  world.settle();
+  TestSession holder = open(world, 1);
+  const RequestId held = acquire(world, 1, holder, "k");
+  world.settle();
+  REQUIRE(granted(world[1], holder, held).has_value());
+  const Duration relied_until =
+      world.true_time() + world.replica(1).lease_left(world.now(world[1]));
+
+  // Node 3 still has the table from before that grant.
+  world.crash(2);
+  world.power = {};
+  world[2].disk_stuck = world[3].frozen = false;
+  world.start(2);
+  world.install({2, 3});
+  while (world.true_time() < relied_until) {
+    world.run(20ms);
+    const State* table = world.replica(3).table();
+    REQUIRE((table == nullptr || table->cold().has_value()));
+  }
+  world.run(1s);
+  CHECK(phase(world, 3) == ReplicaPhase::active);
+}
+
+TEST_CASE("a held node never reports less than the oldest format [safety rule 143]") {
+  World world(1);
+  auto inherited = std::make_shared<MemberSet>();
+  inherited->format = kOldestFormat - 1;
+  world[1].config.inherited = inherited;
+  world.start(1);
+  world.replica(1).set_format_hold(true);
+  world.install({1}, {{1, {0, 0}}});
+  world.settle();
+  CHECK(set_in_force(world, 1).format == kOldestFormat);
 }
 
 // The nodes of a cluster have been updated, and the last one has just entered the ring.
