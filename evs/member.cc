@@ -87,7 +87,7 @@ void Member::dispatch(Instant now, base::NodeId from, Message message) {
       return;
     }
     health_.on_heartbeat(now, *heartbeat);
-    // A node that does not use heartbeats still answers them. It may not know the cluster's format
+    // A node that does not use heartbeats still answers them. It may not know the member set
     // yet, and without its heartbeats the others would take it for sick.
     if (heartbeat->asks && state() != NodeState::left) health_.start_heartbeats(now);
   } else if (operational) {

@@ -56,8 +56,6 @@ ringlock_library(lockd_replica MUTABLE COUNTED
     replica/choice_by_sets.cc
     replica/config.cc
     replica/expiry.cc
-    replica/format1/choice_by_list.cc
-    replica/format1/format1.cc
     replica/impl.cc
     replica/lease.cc
     replica/member_advice.cc

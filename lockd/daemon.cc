@@ -105,13 +105,8 @@ void Daemon::handle_delivery(Instant now, evs::Delivery&& delivery, Instant deli
 void Daemon::pass_on_quorum() {
   const std::optional<std::uint64_t> attempt = replica_.attempt_of_ring();
   if (!attempt) return;
-  const Replica::RingFormats formats = replica_.formats_of_ring();
-  evs::CopyIdSupport support = evs::CopyIdSupport::none;
-  if (formats.read_by_all >= feature::group_grants.format) {
-    support = formats.attempted >= feature::group_grants.format ? evs::CopyIdSupport::in_use
-                                                                : evs::CopyIdSupport::all_can_read;
-  }
-  instances_.on_quorum(*attempt, support);
+  instances_.on_quorum(
+      *attempt, *attempt != 0 ? evs::CopyIdSupport::in_use : evs::CopyIdSupport::all_can_read);
   tell_instances();
 }
 

@@ -62,10 +62,10 @@ enum class PayloadKind : std::uint8_t {
   replica = 1,  // lockd/replica/ring_message.h
   group = 2,    // evs/group_message.h
   flow = 3,     // lockd/clients/groups/group_flow.h
-  process = 4,  // evs/process_word.h; needs feature::process_groups
-  admin = 5,    // lockd/admin/tunnels.h; needs feature::tunnels. The driver handles these itself.
-  votes = 6,    // lockd/clients/corosync/vote_quorum.h; needs feature::vote_quorum
-  member = 7,   // evs/group_message.h; needs feature::group_members
+  process = 4,  // evs/process_word.h
+  admin = 5,    // lockd/admin/tunnels.h. The driver handles these itself.
+  votes = 6,    // lockd/clients/corosync/vote_quorum.h
+  member = 7,   // evs/group_message.h
 };
 
 inline bool is_of_kind(const evs::Event& event, PayloadKind kind) {
@@ -106,7 +106,7 @@ struct Outgoing {
 
 class Daemon {
  public:
-  // `self` is the ring member's name. `record` is what choose_record() found. `draw_secret` gives
+  // `self` is the ring member's name. `record` is its voting record. `draw_secret` gives
   // 128 bits that nobody can guess.
   Daemon(const DaemonConfig& config, base::Processor self, std::optional<Record> record,
          std::function<Secret()> draw_secret);
@@ -136,9 +136,7 @@ class Daemon {
 
   // Groups and watchers are always waiting for deliveries.
   bool may_be_passive() const {
-    const State* table = replica_.table();
-    return table != nullptr && table->has(feature::passive_members) && instances_.size() == 0 &&
-           watchers_.size() == 0;
+    return replica_.table() != nullptr && instances_.size() == 0 && watchers_.size() == 0;
   }
 
   // It changes only with Replica::member_set().

@@ -38,7 +38,7 @@ void TokenRetention::on_packet(Duration now, const Seen& packet, bool has_queued
   count_while(own || !has_queued, unhindered_);
 }
 
-// With `floor_moves` no member is of the first version, which would not ask for the token.
+// With `floor_moves` every member asks for the token when it needs it.
 bool TokenRetention::sends_in_turns() const {
   return in_turns_ == kSoloPackets && ring_.size() <= kTurnsMembersMax && config_.floor_moves;
 }

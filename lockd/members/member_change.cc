@@ -38,10 +38,6 @@ ChangePlan refused(std::string why) {
   return {Outcome::refused, std::move(why), {}};
 }
 
-ChangePlan needs_update(const std::string& what) {
-  return refused("the cluster format does not support " + what + " yet; " + base::kFinishUpdate);
-}
-
 // With whom a change could not be undone, or anything else be decided: nobody [safety rule 35].
 ChangePlan if_possible(const MemberSet& before, MemberSet next, std::span<const Disk> here,
                        const std::string& what) {
@@ -136,8 +132,7 @@ ChangePlan add_node(const MemberWish& wish, const MemberSet& set, std::span<cons
   member.name = wish.name;
   member.addresses = addresses_of(wish);
   member.placed = member.addresses.size() > 1;
-  member.replaced = set.format >= feature::machines.format &&
-                    std::ranges::count(set.settings.former_members, wish.node) > 0;
+  member.replaced = std::ranges::count(set.settings.former_members, wish.node) > 0;
   MemberSet next = successor_of(set);
   const auto place = std::find_if(next.members.begin(), next.members.end(),
                                   [&](const Member& other) { return other.id > wish.node; });
@@ -147,9 +142,8 @@ ChangePlan add_node(const MemberWish& wish, const MemberSet& set, std::span<cons
 }
 
 ChangePlan remove(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
-  const bool remembers = set.format >= feature::former_members.format;
   if (set.find(wish.node) == nullptr) {
-    if (remembers && std::ranges::count(set.settings.former_members, wish.node) == 0) {
+    if (std::ranges::count(set.settings.former_members, wish.node) == 0) {
       return refused(
           node_text(wish.node) +
           " is not a member, and was not removed recently; check the id with lockctl members");
@@ -162,12 +156,10 @@ ChangePlan remove(const MemberWish& wish, const MemberSet& set, std::span<const 
   }
   MemberSet next = successor_of(set);
   std::erase_if(next.members, [&](const Member& member) { return member.id == wish.node; });
-  if (remembers) {
-    std::vector<base::NodeId>& former = next.settings.former_members;
-    std::erase(former, wish.node);
-    if (former.size() == kFormerMembersMax) former.erase(former.begin());
-    former.push_back(wish.node);
-  }
+  std::vector<base::NodeId>& former = next.settings.former_members;
+  std::erase(former, wish.node);
+  if (former.size() == kFormerMembersMax) former.erase(former.begin());
+  former.push_back(wish.node);
   next.change = node_text(wish.node) + " was removed by " + wish.by;
   return if_possible(set, std::move(next), here, "without " + node_text(wish.node));
 }
@@ -211,9 +203,6 @@ ChangePlan set_votes(const MemberWish& wish, const MemberSet& set, std::span<con
 }
 
 ChangePlan set_sessions(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
-  if (set.format < feature::shares.format) {
-    return needs_update("this setting");
-  }
   const std::string limit =
       wish.sessions == 0 ? "the usual number of" : "up to " + std::to_string(wish.sessions);
   const std::string what = "each user may have " + limit + " sessions on a node";
@@ -242,9 +231,6 @@ ChangePlan set_rules(const MemberWish& wish, const MemberSet& set, std::span<con
   const std::size_t count = wish.rules.size();
   const std::string there_are =
       count == 1 ? "there is 1 rule" : "there are " + std::to_string(count) + " rules";
-  if (set.format < feature::access_rules.format) {
-    return needs_update("rules");
-  }
   if (set.settings.rules == wish.rules) return {Outcome::fulfilled, there_are, {}};
   if (count > base::kAccessRulesMax) {
     return refused("a cluster can have at most " + std::to_string(base::kAccessRulesMax) +
@@ -264,10 +250,6 @@ ChangePlan set_rules(const MemberWish& wish, const MemberSet& set, std::span<con
 }
 
 ChangePlan change_ban(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
-  if (set.format < feature::agent_bans.format) {
-    return refused(std::string("the cluster format does not support bans yet; ") +
-                   base::kFinishUpdate + ", or use refuse in the [agents] table of each node");
-  }
   if (!base::is_agent_name(wish.name))
     return refused("an agent name must consist of 1 to 64 letters, digits, '.', '-' and '_'");
   const bool bans = wish.kind == MemberWish::Kind::ban;
@@ -290,9 +272,6 @@ ChangePlan change_ban(const MemberWish& wish, const MemberSet& set, std::span<co
 }
 
 ChangePlan raise_tokens(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
-  if (set.format < feature::clock_tokens.format) {
-    return needs_update("raising fencing tokens");
-  }
   if (wish.token_floor > base::kTokenFloorMax)
     return refused("the lower bound must be at most " + std::to_string(base::kTokenFloorMax));
   const std::string bound = std::to_string(wish.token_floor);
@@ -307,12 +286,7 @@ ChangePlan raise_tokens(const MemberWish& wish, const MemberSet& set, std::span<
 }
 
 ChangePlan set_retention(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
-  if (set.format < feature::retention.format) {
-    return needs_update("retained locks");
-  }
   const bool retains = wish.kind == MemberWish::Kind::retain;
-  if (retains && wish.lockspace.grown() && set.format < feature::whole_failures.format)
-    return needs_update("--exceptions, --trust-exits and --members-only");
   if (retains && wish.lockspace.exceptions && !wish.lockspace.dead_writers)
     return refused("--exceptions needs --dead-writers");
   MemberSet next = successor_of(set);
@@ -366,7 +340,6 @@ ChangePlan set_name(const MemberWish& wish, const MemberSet& set, std::span<cons
 
 ChangePlan change_callers(const MemberWish& wish, const MemberSet& set,
                           std::span<const Disk> here) {
-  if (set.format < feature::cluster_callers.format) return needs_update("callers");
   auto api = base::changed(set.settings.lock_api, wish.callers);
   if (!api) return refused(std::move(api.error()));
   if (*api == set.settings.lock_api) return {Outcome::fulfilled, "the callers are as wanted", {}};

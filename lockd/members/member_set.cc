@@ -22,6 +22,13 @@ constexpr std::size_t kChangeBytesMax = 256;
 // gains three flags.
 constexpr std::size_t kMigrationBytesMax = 3 * base::kRetainingLockspacesMax;
 
+// The formats that have changed the layout of a set.
+constexpr Format kFormatOfSettings = 3;
+constexpr Format kFormatOfRules = 5;
+constexpr Format kFormatOfBans = 8;        // Also the former members.
+constexpr Format kFormatOfRetention = 12;  // Also the floor of the tokens, and the hold.
+constexpr Format kFormatOfMachines = 13;   // Also the lock API, and three flags of each mark.
+
 void write_text(base::ByteWriter& out, const std::string& text) {
   out.bytes16(base::bytes_of(text));
 }
@@ -39,7 +46,7 @@ void write_member(base::ByteWriter& out, const Member& member, Format format) {
   write_text(fields, member.name);
   fields.u8(static_cast<std::uint8_t>(member.addresses.size()));
   for (const std::string& address : member.addresses) write_text(fields, address);
-  if (format >= feature::machines.format &&
+  if (format >= kFormatOfMachines &&
       (member.machine != 0 || member.replaced || !member.more.empty())) {
     fields.u64(member.machine);
     fields.u8(member.replaced ? 1 : 0);
@@ -62,7 +69,7 @@ Member read_member(base::ByteReader& in, Format format) {
   member.name = fields.text16(kMemberNameBytesMax);
   member.addresses.resize(fields.count8(kMemberAddressesMax));
   for (std::string& address : member.addresses) address = fields.text16(kMemberAddressBytesMax);
-  if (format >= feature::machines.format && fields.left() > 0) {
+  if (format >= kFormatOfMachines && fields.left() > 0) {
     member.machine = fields.u64();
     member.replaced = fields.count8(1) == 1;
   }
@@ -73,7 +80,7 @@ Member read_member(base::ByteReader& in, Format format) {
 }
 
 bool has_lock_api(const ClusterSettings& settings, Format format) {
-  return format >= feature::cluster_callers.format &&
+  return format >= kFormatOfMachines &&
          (settings.lock_api != base::LockApi() || !settings.more.empty());
 }
 
@@ -88,20 +95,18 @@ std::size_t lock_api_bytes(const MemberSet& set) {
 // that it had before there were any.
 void write_settings(base::ByteWriter& out, const ClusterSettings& settings, Format format) {
   base::Buffer bytes;
-  base::FieldWriter fields(bytes, base::Counts::one_byte, format >= feature::whole_failures.format);
+  base::FieldWriter fields(bytes, base::Counts::one_byte, format >= kFormatOfMachines);
   fields("sessions_per_user", settings.sessions_per_user);
   const bool has_api = has_lock_api(settings, format);
-  const bool has_hold = format >= feature::shared_format_hold.format &&
-                        (settings.holds_format || has_api || !settings.more.empty());
-  const bool has_marks =
-      format >= feature::retention.format && (!settings.retaining.empty() || has_hold);
-  const bool has_floor =
-      format >= feature::clock_tokens.format && (settings.token_floor != 0 || has_marks);
-  const bool has_lists = format >= feature::agent_bans.format &&
-                         (!settings.bans.empty() || !settings.former_members.empty() || has_floor ||
-                          !settings.more.empty());
+  const bool has_hold =
+      format >= kFormatOfRetention && (settings.holds_format || has_api || !settings.more.empty());
+  const bool has_marks = format >= kFormatOfRetention && (!settings.retaining.empty() || has_hold);
+  const bool has_floor = format >= kFormatOfRetention && (settings.token_floor != 0 || has_marks);
+  const bool has_lists =
+      format >= kFormatOfBans && (!settings.bans.empty() || !settings.former_members.empty() ||
+                                  has_floor || !settings.more.empty());
   const bool counted = !settings.rules.empty() || has_lists || !settings.more.empty();
-  if (format >= kFormatOfSlots && counted) {
+  if (format >= kFormatOfRules && counted) {
     fields.list("rules", settings.rules, base::kAccessRulesMax);
   }
   if (has_lists) {
@@ -117,26 +122,25 @@ void write_settings(base::ByteWriter& out, const ClusterSettings& settings, Form
 }
 
 ClusterSettings read_settings(base::ByteReader& in, Format format) {
-  base::FieldReader fields(in.bytes16(), base::Counts::one_byte,
-                           format >= feature::whole_failures.format);
+  base::FieldReader fields(in.bytes16(), base::Counts::one_byte, format >= kFormatOfMachines);
   ClusterSettings settings;
   fields("sessions_per_user", settings.sessions_per_user);
-  if (format >= kFormatOfSlots && fields.bytes().left() > 0) {
+  if (format >= kFormatOfRules && fields.bytes().left() > 0) {
     fields.list("rules", settings.rules, base::kAccessRulesMax);
   }
-  if (format >= feature::agent_bans.format && fields.bytes().left() > 0) {
+  if (format >= kFormatOfBans && fields.bytes().left() > 0) {
     fields.list("bans", settings.bans, base::kAgentBansMax);
     fields.list("former_members", settings.former_members, kFormerMembersMax);
   }
-  if (format >= feature::clock_tokens.format && fields.bytes().left() > 0) {
+  if (format >= kFormatOfRetention && fields.bytes().left() > 0) {
     fields("token_floor", settings.token_floor);
     if (settings.token_floor > base::kTokenFloorMax) in.fail();
   }
-  if (format >= feature::retention.format && fields.bytes().left() > 0)
+  if (format >= kFormatOfRetention && fields.bytes().left() > 0)
     fields.list("retaining", settings.retaining, base::kRetainingLockspacesMax);
-  if (format >= feature::shared_format_hold.format && fields.bytes().left() > 0)
+  if (format >= kFormatOfRetention && fields.bytes().left() > 0)
     fields("holds_format", settings.holds_format);
-  if (format >= feature::cluster_callers.format && fields.bytes().left() > 0) {
+  if (format >= kFormatOfMachines && fields.bytes().left() > 0) {
     fields("lock_api", settings.lock_api);
     if (settings.lock_api.list_bytes() > base::kCallerListBytesMax) in.fail();
   }
@@ -208,7 +212,7 @@ void write_member_set(base::ByteWriter& out, const MemberSet& set) {
   write_text(out, set.change);
   out.u8(static_cast<std::uint8_t>(set.members.size()));
   for (const Member& member : set.members) write_member(out, member, set.format);
-  if (set.format >= kFormatOfShares) write_settings(out, set.settings, set.format);
+  if (set.format >= kFormatOfSettings) write_settings(out, set.settings, set.format);
 }
 
 MemberSet read_member_set(base::ByteReader& in) {
@@ -222,12 +226,12 @@ MemberSet read_member_set(base::ByteReader& in) {
   set.change = in.text16(kChangeBytesMax);
   set.members.resize(in.count8(evs::kMembersMax));
   for (Member& member : set.members) member = read_member(in, set.format);
-  if (set.format >= kFormatOfShares) set.settings = read_settings(in, set.format);
+  if (set.format >= kFormatOfSettings) set.settings = read_settings(in, set.format);
   const bool sorted = std::adjacent_find(set.members.begin(), set.members.end(),
                                          [](const Member& a, const Member& b) {
                                            return a.id >= b.id;
                                          }) == set.members.end();
-  if (!sorted || set.format < kFormatOfLists ||
+  if (!sorted || set.format == 0 ||
       before - in.left() > kMemberSetBytesMax + kMigrationBytesMax + lock_api_bytes(set))
     in.fail();
   return set;

@@ -52,7 +52,7 @@ struct Member {
   std::vector<std::string> addresses;  // As others reach it, one for each link.
   base::Buffer more;                   // Fields of later versions, preserved verbatim.
 
-  // From feature::machines on, the machine is recorded while the cluster has retaining lockspaces.
+  // The machine is recorded while the cluster has retaining lockspaces.
   MachineId machine = 0;
   bool replaced = false;  // The id has belonged to another machine before.
 
@@ -64,23 +64,20 @@ constexpr std::size_t kFormerMembersMax = 32;
 // Cluster-wide settings that administrators can change.
 struct ClusterSettings {
   std::uint32_t sessions_per_user = 0;  // Per user and node; 0 is the default.
-  std::vector<base::AccessRule> rules;  // From kFormatOfSlots on; the first that fits decides.
+  std::vector<base::AccessRule> rules;  // The first that fits decides.
   base::Buffer more;                    // Fields of later versions, preserved verbatim.
 
-  // Both are empty before feature::agent_bans.
   std::vector<base::AgentBan> bans{};
   std::vector<base::NodeId> former_members{};  // The last one was removed last.
 
-  // All new fencing tokens are above this [safety rule 80]. It is 0 before feature::clock_tokens.
+  // All new fencing tokens are above this [safety rule 80].
   std::uint64_t token_floor = 0;
 
-  // It is empty before feature::retention [safety rule 100].
-  std::vector<base::RetainingLockspace> retaining{};
+  std::vector<base::RetainingLockspace> retaining{};  // [safety rule 100]
 
-  // The format does not rise [safety rule 107]. Version 0.10.0 preserves this field in `more`.
+  // The format does not rise [safety rule 107].
   bool holds_format = false;
 
-  // It has its defaults before feature::cluster_callers.
   base::LockApi lock_api{};
 
   friend bool operator==(const ClusterSettings&, const ClusterSettings&) = default;
@@ -88,7 +85,7 @@ struct ClusterSettings {
 
 struct MemberSet {
   std::uint32_t version = 1;  // Incremented by each change.
-  Format format = kFormatOfSets;
+  Format format = kOldestFormat;
 
   // Chosen for each change, to distinguish competing changes that produce the same version.
   std::uint64_t id = 0;
@@ -97,7 +94,7 @@ struct MemberSet {
   base::RingId founded;         // The ring that created the first set; identifies the cluster.
   std::string change;           // What was changed and by whom, for display.
   std::vector<Member> members;  // Sorted by id.
-  ClusterSettings settings;     // Defaults before kFormatOfShares.
+  ClusterSettings settings;
 
   const Member* find(base::NodeId node) const;  // Null if the node is not a member.
 
@@ -141,6 +138,9 @@ bool has_disk(const MemberSet& set, const Disk& disk);
 
 // This is the size that kMemberSetBytesMax limits.
 std::size_t bytes_of(const MemberSet& set);
+
+// These know the layout of every format, because records and messages carry sets from before an
+// update. Fields that a layout lacks are not written, and are read as their defaults.
 void write_member_set(base::ByteWriter& out, const MemberSet& set);
 MemberSet read_member_set(base::ByteReader& in);
 

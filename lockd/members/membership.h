@@ -1,5 +1,5 @@
 // The membership state in the replicated table: the current set, the proposed set, and the cluster
-// formats that the members last reported. It exists from format 2 on.
+// formats that the members last reported.
 #pragma once
 
 #include <cstdint>

@@ -46,7 +46,7 @@ void Neighbours::meet(base::NodeId node) {
 }
 
 void Neighbours::learn_format(base::NodeId node, Format reads, Format in_use) {
-  if (reads >= std::max(in_use, kFormatOfSets)) {
+  if (reads >= in_use) {
     too_old_.erase(node);
   } else {
     too_old_.insert(node);
@@ -96,16 +96,13 @@ const Notice* Neighbours::keeps_out(const OwnCluster& own) const {
 
 // Of another cluster, or too old for this one.
 bool Neighbours::is_stranger(const OwnCluster& own, base::NodeId node) const {
-  if (excluded_.contains(node)) return true;
-  if (own.reads >= kOldestFormat && heard_.contains(node) &&
-      is_outdated(own, heard_.at(node).notice))
-    return true;
-  if (own.in_use < kFormatOfSets || MUTANT("strangers_are_let_in")) return false;
-  if (too_old_.count(node) != 0) return true;
+  if (MUTANT("strangers_are_let_in")) return false;
+  if (too_old_.contains(node) || excluded_.contains(node)) return true;
   const auto heard = heard_.find(node);
   if (heard == heard_.end()) return false;
   const Notice& notice = heard->second.notice;
-  return is_of_another_cluster(own, notice) || notice.reads < own.in_use;
+  return is_of_another_cluster(own, notice) || notice.reads < own.in_use ||
+         is_outdated(own, notice);
 }
 
 // A node that was removed while it was away still names itself, so only members are asked.

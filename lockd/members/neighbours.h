@@ -20,9 +20,8 @@ struct OwnCluster {
   base::Processor self;
   base::RingId founded;     // Sequence 0: it belongs to none.
   std::uint64_t epoch = 0;  // The number of the last one known active.
-  Format in_use = kFormatOfLists;
+  Format in_use = Notice::kNoCluster;
   bool settled = false;  // It is in an active epoch, and no change of members is under way.
-  Format reads = kNewestFormat;
 };
 
 // The sender has our key and uuid, but its cluster was founded separately.

@@ -19,6 +19,10 @@ constexpr std::size_t kNoticeBytesMax = 1200;
 constexpr std::size_t kProgramVersionBytesMax = 32;
 
 struct Notice {
+  // The values of `in_use` while the sender has no member set: before its first attempt, and after.
+  static constexpr Format kNoCluster = 1;
+  static constexpr Format kFounding = 2;
+
   base::Processor sender;
   std::string program;  // Its version, for display.
   Format reads = 0;

@@ -30,7 +30,7 @@ void Activation::begin_ring() {
 // Cold attempts are left out. They cost no table, and repeated restarts would fill the record.
 void Activation::end_round() {
   const Choice* chosen = round_ ? round_->choice() : nullptr;
-  if (chosen == nullptr || !chosen->donor || !chosen->basis) return;
+  if (chosen == nullptr || !chosen->donor) return;
   if (!delivered_.empty() && last_attempt().epoch == chosen->attempt) return;
   if (undelivered_.size() == kDeliveredMax) undelivered_.erase(undelivered_.begin());
   undelivered_.push_back({chosen->attempt, chosen->basis->set->id});
@@ -43,7 +43,7 @@ void Activation::write_last_record() {
   if (MUTANT("stop_refutes_for_predecessor")) {
     for (const Attempt& one : record.attempts) {
       if (delivered_.empty() || last_attempt().epoch != one.epoch)
-        undelivered_.push_back({one.epoch, one.basis ? one.basis->set->id : 0});
+        undelivered_.push_back({one.epoch, one.basis->set->id});
     }
   }
   for (const Overruled& attempt : undelivered_) {
@@ -59,13 +59,25 @@ void Activation::write_last_record() {
   keeper_.want(std::move(record));
 }
 
+// A daemon that knows no member sets counts votes by this role alone. An empty record must not help
+// it to a majority, because a missing node may already belong to a cluster [safety rule 27].
+RecordRole Activation::claimed_role(const Record& record) const {
+  const auto is_here = [&](const ReplicaNode& node) {
+    return std::ranges::contains(ring_.regular().members, node.id, &Processor::node);
+  };
+  const bool votes =
+      record.role == RecordRole::voter &&
+      (record.last_active.number != 0 || std::ranges::all_of(config_.nodes, is_here));
+  return votes ? RecordRole::voter : RecordRole::amnesiac;
+}
+
 Exchange Activation::exchange() const {
   Exchange m;
   m.fingerprint = config_.fingerprint();
   m.lease = config_.lease;
   if (const std::optional<Record>& record = keeper_.durable()) {
-    m.record = RecordClaim{role_in_list(config_, *record, ring_.regular()), record->last_active,
-                           record->attempts, record->token_ceiling, record->lease_max};
+    m.record = RecordClaim{claimed_role(*record), record->last_active, record->attempts,
+                           record->token_ceiling, record->lease_max};
   }
   if (epoch_.table) {
     m.table = TableClaim{epoch_.table->lineage.label(),       epoch_.table->position,
@@ -103,7 +115,7 @@ void Activation::on(const Processor& origin, OriginClaim&& m) {
 }
 
 void Activation::on(const Processor& origin, ExchangeWithSets&& m) {
-  if (round_ && config_.reads >= kFormatOfSets) round_->add(origin, std::move(m));
+  if (round_) round_->add(origin, std::move(m));
 }
 
 bool Activation::on(const Processor& origin, Exchange&& m) {
@@ -167,7 +179,7 @@ void Activation::begin_persisting(Instant now) {
   if (may_write()) {
     Record record = keeper_.latest();
     record.last_active = choice.last_active;
-    record.set = choice.basis ? choice.basis->last_set : nullptr;
+    record.set = choice.basis->last_set;
     record.overruled = choice.overruled;
     record.attempts = choice.unrefuted;
     record.attempts.push_back({choice.attempt, ring_.regular().members, choice.basis});
@@ -208,9 +220,7 @@ void Activation::propose() {
       ring_.regular().members.front() != self_) {
     return;
   }
-  const bool prompt = round_->choice() != nullptr && format() >= feature::prompt_epochs.format &&
-                      !MUTANT("epoch_waits_for_slow_disk");
-  if (std::optional<Activate> activate = round_->proposal(patience_ && !prompt)) {
+  if (std::optional<Activate> activate = round_->proposal()) {
     activate_sent_ = true;
     ring_.send(std::move(*activate));
   }
@@ -242,15 +252,10 @@ void Activation::confirm(std::uint64_t token_ceiling) {
     // [safety rule 20].
     Record record = keeper_.latest();
     record.last_active = epoch_.active->epoch;
-    if (const BasisPtr& basis = round_->choice()->basis) {
-      upgrade_backoff_.on_upgraded();
-      const bool changed = !record.set || record.set->id != basis->set->id;
-      statistics_.changes_of_members += changed ? 1 : 0;
-      record.set = basis->set;
-      if (has_disk(*basis->set, {self_.node, record.store})) record.role = RecordRole::voter;
-    } else {
-      record.set = nullptr;
-    }
+    const MemberSetPtr& set = choice()->basis->set;
+    statistics_.changes_of_members += !record.set || record.set->id != set->id ? 1 : 0;
+    record.set = set;
+    if (has_disk(*set, {self_.node, record.store})) record.role = RecordRole::voter;
     record.overruled.clear();
     record.attempts.clear();
     record.token_ceiling = std::max(record.token_ceiling, token_ceiling);
@@ -263,8 +268,7 @@ void Activation::confirm(std::uint64_t token_ceiling) {
 // The table bounds every lease that is running or can begin in this epoch [safety rule 90].
 void Activation::lower_recorded_lease() {
   const State& table = epoch_.table->state;
-  if (table.lease_terms() == nullptr || !may_write() || MUTANT("recorded_lease_never_falls"))
-    return;
+  if (!may_write() || MUTANT("recorded_lease_never_falls")) return;
   const bool ignores_cold = MUTANT("recorded_lease_ignores_cold_start") && table.cold();
   const Duration needed = ignores_cold ? table.lease_terms()->limit : table.longest_lease();
   if (keeper_.latest().lease_max <= needed) return;
@@ -283,8 +287,6 @@ void Activation::handle_timeout(Instant now) {
       base::elapsed_at_least(*chosen_at_, now) < config_.persist_timeout)
     return;
   patience_ = false;
-  propose();
-  if (!activate_sent_) upgrade_backoff_.on_timeout(now, *choice(), config_.hold_off);
 }
 
 std::optional<Duration> Activation::next_timeout() const {
@@ -294,23 +296,12 @@ std::optional<Duration> Activation::next_timeout() const {
   return std::nullopt;
 }
 
-std::uint64_t Activation::token_range() const {
-  return choice()->basis ? std::min(config_.token_range, kTokenRangeOfSets) : config_.token_range;
-}
-
 std::uint64_t Activation::first_token_ceiling() const {
   const TokenBudget budget(config_, choice()->clock_ceiling, choice()->token_base);
-  return choice()->token_base + budget.limit(token_range()) - 1;
+  return choice()->token_base + budget.limit(config_.token_range) - 1;
 }
 
-Format Activation::format() const {
-  const BasisPtr& basis = round_->choice()->basis;
-  return basis == nullptr ? kFormatOfLists : basis->set->format;
-}
-
-// In the first format a disk without a vote is never written.
 bool Activation::may_write() const {
-  if (config_.reads < kFormatOfSets) return keeper_.voter();
   return keeper_.durable() && keeper_.durable()->role != RecordRole::removed;
 }
 
@@ -325,7 +316,7 @@ std::vector<base::NodeId> Activation::voters_without(const std::set<Processor>& 
 // A voter that is still waiting for an absent table has no slow disk.
 std::vector<base::NodeId> Activation::disks_delaying_epoch(Instant now) const {
   if (epoch_.active || ring_.in_transition() || !chosen_at_ || !table_wait_.absent().empty() ||
-      base::elapsed_at_least(*chosen_at_, now) < config_.disk_limit() || round_->proposal(false)) {
+      base::elapsed_at_least(*chosen_at_, now) < config_.disk_limit() || round_->proposal()) {
     return {};
   }
   return voters_without(round_->persisted());

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "lockd/replica/epoch_state.h"
-#include "lockd/replica/format1/format1.h"
 #include "lockd/replica/round.h"
 #include "lockd/replica/table_wait.h"
 
@@ -58,7 +57,6 @@ class Activation : private ReplicaContext {
   const std::optional<Round>& round() const { return round_; }
   const Choice* choice() const { return round_->choice(); }
   const Attempt& last_attempt() const { return delivered_.back().attempt; }
-  const UpgradeBackoff& upgrade_backoff() const { return upgrade_backoff_; }
   const TableWait& table_wait() const { return table_wait_; }
   bool awaits_table() const { return awaits_table_ && !epoch_.active && !ring_.in_transition(); }
   bool may_write() const;
@@ -66,13 +64,12 @@ class Activation : private ReplicaContext {
   void check_invariants() const;
 
   // These need a choice.
-  Format format() const;
-  std::uint64_t token_range() const;
   std::uint64_t first_token_ceiling() const;
   bool is_observer(Instant now) const;
   std::vector<base::NodeId> voters_without(const std::set<Processor>& written) const;
 
  private:
+  RecordRole claimed_role(const Record& record) const;
   void compare_claims();
   void begin_persisting(Instant now);
   void propose();
@@ -90,7 +87,6 @@ class Activation : private ReplicaContext {
   std::uint64_t forgotten_ = 0;
   std::vector<Overruled> undelivered_;  // The last attempts of its rings without an ACTIVATE.
   std::uint64_t vouches_for_ = 0;
-  UpgradeBackoff upgrade_backoff_;
   Duration lease_limit_ = std::max(config_.lease_limit, config_.lease);
   Duration limit_of_ring_ = lease_limit_;
 };

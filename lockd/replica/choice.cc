@@ -2,11 +2,8 @@
 
 #include <algorithm>
 #include <map>
-#include <ranges>
 
 #include "base/mutant.h"
-#include "lockd/replica/format1/format1.h"
-#include "lockd/replica/outdated.h"
 
 namespace lockd {
 namespace {
@@ -30,24 +27,17 @@ std::vector<Disk> as_if_in(const MemberSet& set, std::vector<Disk> disks) {
   return disks;
 }
 
-}  // namespace
-
-base::Result<Choice, NoChoice> choose(const ReplicaConfig& config, const evs::Configuration& ring,
-                                      const Exchanges& exchanges) {
-  if (config.reads >= kOldestFormat &&
-      std::ranges::any_of(std::views::values(exchanges), is_outdated))
-    return base::error(NoChoice::declined);
-  if (config.reads >= kFormatOfSets) {
-    if (auto by_sets = choose_by_sets(config, ring, exchanges)) return std::move(*by_sets);
-  }
-  return choose_by_list(config, ring, exchanges);
+bool is_majority_of_file(const ReplicaConfig& config, const std::vector<Processor>& written) {
+  std::uint32_t votes = 0;
+  for (const Processor& processor : written) votes += config.votes_of(processor.node);
+  return votes >= config.majority();
 }
+
+}  // namespace
 
 bool is_enough(const ReplicaConfig& config, const Choice& choice, const Exchanges& exchanges,
                const std::vector<Processor>& written) {
-  if (choice.basis == nullptr || MUTANT("file_has_a_say")) {
-    return votes_in_list(config, written) >= config.majority();
-  }
+  if (MUTANT("file_has_a_say")) return is_majority_of_file(config, written);
   const std::vector<Disk> disks = disks_of(exchanges, written);
   if (choice.basis->by_all && !MUTANT("majority_founds")) {
     const std::vector<Member>& members = choice.basis->set->members;
@@ -63,9 +53,8 @@ bool is_enough(const ReplicaConfig& config, const Choice& choice, const Exchange
                      });
 }
 
-bool is_majority_of_epoch(const ReplicaConfig& config, const Choice& choice,
-                          const Exchanges& exchanges, const std::vector<Processor>& written) {
-  if (choice.basis == nullptr) return votes_in_list(config, written) >= config.majority();
+bool is_majority_of_epoch(const Choice& choice, const Exchanges& exchanges,
+                          const std::vector<Processor>& written) {
   return is_majority(*choice.basis->set, disks_of(exchanges, written));
 }
 
@@ -106,7 +95,8 @@ void choose_table(const Exchanges& exchanges, const std::optional<Epoch>& latest
                   const VotesOf& votes_of, Choice& choice,
                   const std::set<std::uint64_t>& trusted_origins) {
   choice.donor = donor_of(exchanges, votes_of, [&](const Exchange& one) {
-    return !one.origin.is_saved && one.table->label.epoch == latest;
+    return !one.origin.is_saved &&
+           (one.table->label.epoch == latest || MUTANT("any_old_table_donates"));
   });
   if (!choice.donor) {
     choice.donor = donor_of(exchanges, votes_of, [&](const Exchange& one) {

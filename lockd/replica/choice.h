@@ -1,7 +1,6 @@
 // The decision that all ring members derive from their EXCHANGEs: which table continues, in which
-// epoch, and which disks must record that first [safety rules 15 to 22, 27 to 46]. Format 1 takes
-// the members from the configuration files (choice_by_list.cc); later formats use member sets
-// (choice_by_sets.cc).
+// epoch, and which disks must record that first [safety rules 15 to 22, 27 to 45].
+// choice_by_sets.cc chooses the epoch, and choice.cc the table.
 #pragma once
 
 #include <cstdint>
@@ -34,12 +33,11 @@ struct Choice {
   base::Duration lease_max{0};
   base::Duration cold_lease{0};
 
-  // These are empty before format 12.
   LeaseTerms leases;
   std::uint64_t clock_ceiling = 0;  // By the median of the members' wall clocks.
   std::uint32_t drift_ppm = 0;      // The largest one that a member knows.
 
-  std::uint64_t origin = 0;  // Of the epoch's table. It is 0 before feature::saved_tables.
+  std::uint64_t origin = 0;  // Of the epoch's table.
 
   // What a voter writes besides the attempt: the last epoch known active, and whatever may have
   // been active since.
@@ -48,9 +46,8 @@ struct Choice {
 
   std::size_t refuted = 0;
 
-  // From format 2 on: the basis of the attempt (null in format 1), the sets that each need a
-  // majority to write it [safety rule 30], the overruled attempts [safety rule 32], and the formats
-  // that each node supports.
+  // The basis of the attempt, the sets that each need a majority to write it [safety rule 30], the
+  // overruled attempts [safety rule 32], and the formats that each node supports.
   BasisPtr basis;
   std::vector<MemberSetPtr> electorates;
   std::vector<Overruled> overruled;  // Sorted.
@@ -59,21 +56,14 @@ struct Choice {
 
 enum class NoChoice : std::uint8_t {
   no_quorum,
-  different_configuration,  // A member has different nodes, votes or limits.
-  record_full,              // The voting record has no room for another attempt in doubt.
-  not_all_here,             // There is no cluster yet, and a founding node is absent.
-  two_clusters,             // A member belongs to another cluster.
-  declined,  // This version cannot take part, but the others may go on [safety rule 143].
+  record_full,   // The voting record has no room for another attempt in doubt.
+  not_all_here,  // There is no cluster yet, and a founding node is absent.
+  two_clusters,  // A member belongs to another cluster.
+  declined,      // This version cannot take part, but the others may go on [safety rule 143].
 };
 
 base::Result<Choice, NoChoice> choose(const ReplicaConfig& config, const evs::Configuration& ring,
                                       const Exchanges& exchanges);
-
-// Returns nothing if format 1 continues, because a listed node is absent or supports no later
-// format.
-std::optional<base::Result<Choice, NoChoice>> choose_by_sets(const ReplicaConfig& config,
-                                                             const evs::Configuration& ring,
-                                                             const Exchanges& exchanges);
 
 // Whether the writes of these members are enough for the attempt. No outcome may be reported before
 // they are.
@@ -82,10 +72,8 @@ bool is_enough(const ReplicaConfig& config, const Choice& choice, const Exchange
 
 // Whether they are a majority of the epoch's own members, which is required for a token ceiling and
 // for confirming that the epoch was active.
-bool is_majority_of_epoch(const ReplicaConfig& config, const Choice& choice,
-                          const Exchanges& exchanges, const std::vector<base::Processor>& written);
-
-// Shared by both methods: choosing the table that continues, and what follows from it.
+bool is_majority_of_epoch(const Choice& choice, const Exchanges& exchanges,
+                          const std::vector<base::Processor>& written);
 
 // Among the tables of epoch `latest`, the chain with the most votes becomes the donor, and the
 // lowest node breaks ties [safety rules 19, 17]. It determines the holders, departures, first token
@@ -96,6 +84,6 @@ bool is_majority_of_epoch(const ReplicaConfig& config, const Choice& choice,
 using VotesOf = std::function<std::uint32_t(base::NodeId)>;
 void choose_table(const Exchanges& exchanges, const std::optional<Epoch>& latest,
                   const VotesOf& votes_of, Choice& choice,
-                  const std::set<std::uint64_t>& trusted_origins = {});
+                  const std::set<std::uint64_t>& trusted_origins);
 
 }  // namespace lockd

@@ -1,12 +1,14 @@
-// The choice from format 2 on: each epoch has a member set, and an attempt that names a different
-// set changes the membership [safety rules 27 to 46].
+// The choice of an epoch: each has a member set, and an attempt that names a different set changes
+// the membership [safety rules 27 to 45].
 #include <algorithm>
+#include <ranges>
 #include <set>
 #include <utility>
 
 #include "base/mutant.h"
 #include "lockd/replica/choice.h"
 #include "lockd/replica/mix.h"
+#include "lockd/replica/outdated.h"
 #include "lockd/replica/united.h"
 
 namespace lockd {
@@ -20,50 +22,37 @@ class Electing {
   Electing(const ReplicaConfig& config, const evs::Configuration& ring, const Exchanges& exchanges)
       : config_(config), ring_(ring), exchanges_(exchanges), united_(exchanges) {}
 
-  std::optional<base::Result<Choice, NoChoice>> choose() {
-    if (united_.two_clusters()) return wrong(NoChoice::two_clusters);
-    if (!can_run_known_sets()) return wrong(NoChoice::declined);
-    const bool by_sets = united_.in_use() >= kFormatOfSets;
+  base::Result<Choice, NoChoice> choose() {
+    if (united_.two_clusters()) return base::error(NoChoice::two_clusters);
+    if (!can_run_known_sets()) return base::error(NoChoice::declined);
     const bool founds = united_.last_active().number == 0;
-    if (!by_sets && !all_know_sets()) return std::nullopt;
-    if (!by_sets && !all_are_here()) {
-      return founds ? wrong(NoChoice::not_all_here) : std::nullopt;
-    }
 
     basis_.last_active = united_.last_active();
     basis_.last_set = united_.last_set();
     for (const Attempt& attempt : united_.in_doubt()) basis_.in_doubt.push_back(attempt.epoch);
     choice_.attempt = {united_.highest_number() + 1, ring_.id};
     choose_tables();
-    if (founds) {
-      if (!found(by_sets)) return wrong(NoChoice::not_all_here);
-    } else if (!by_sets) {
-      begin_sets();
-    } else {
+    if (!founds) {
       go_on();
+    } else if (!(united_.in_doubt().empty() ? found() : found_again())) {
+      return base::error(NoChoice::not_all_here);
     }
-    if (!can_run(basis_.set) || !can_run_donor()) return wrong(NoChoice::declined);
-    if (basis_.set->format >= feature::clock_tokens.format) raise_token_base();
-    if (basis_.set->format >= feature::shared_drift.format) choose_drift();
-    if (basis_.set->format >= feature::session_leases.format) choose_leases(founds);
-    if (basis_.set->format >= feature::saved_tables.format) choose_origin();
+    if (!can_run(basis_.set) || !can_run_donor()) return base::error(NoChoice::declined);
+    raise_token_base();
+    choose_drift();
+    choose_leases(founds);
+    choose_origin();
     return finish();
   }
 
  private:
-  static std::optional<base::Result<Choice, NoChoice>> wrong(NoChoice why) {
-    return base::Result<Choice, NoChoice>(base::error(why));
-  }
-
   bool can_run(const MemberSetPtr& set) const {
-    if (config_.reads < kOldestFormat) return true;
     return set != nullptr && (set->format >= kOldestFormat || MUTANT("old_format_is_chosen")) &&
            (set->format <= config_.reads || MUTANT("unknown_format_is_chosen"));
   }
 
   // The attempt would write these sets into the record, and any of them may be chosen later.
   bool can_run_known_sets() const {
-    if (config_.reads < kOldestFormat) return true;
     return (united_.last_active().number == 0 || can_run(united_.last_set())) &&
            std::ranges::all_of(united_.in_doubt(),
                                [&](const Attempt& attempt) { return can_run(attempt.basis->set); });
@@ -71,14 +60,8 @@ class Electing {
 
   // A table keeps the format of its epoch, even if that was void or its set has been migrated.
   bool can_run_donor() const {
-    if (config_.reads < kOldestFormat) return true;
     if (!choice_.donor || MUTANT("table_of_any_format_donates")) return true;
     return can_run(exchanges_.at(choice_.holders.front()).sets->labelled->basis->set);
-  }
-
-  bool all_know_sets() const {
-    return std::all_of(exchanges_.begin(), exchanges_.end(),
-                       [](const auto& told) { return told.second.sets.has_value(); });
   }
 
   // Everybody who is listed, and nobody else, with equal lists and disks that can write.
@@ -100,29 +83,24 @@ class Electing {
     return found == exchanges_.end() ? nullptr : &found->second;
   }
 
-  // What the files list, with the disks that are here. Those without a vote do not count in `old`.
-  MemberSet listed(bool old) const {
+  // What the files list, with the disks that are here.
+  MemberSet listed() const {
     MemberSet set;
     set.members.reserve(config_.nodes.size());
     for (const ReplicaNode& node : config_.nodes) {
-      const Exchange* told = told_by(node.id);
       Member member;
       member.id = node.id;
       member.votes = static_cast<std::uint8_t>(node.votes);
-      if (told != nullptr && (!old || told->sets->role == RecordRole::voter)) {
+      if (const Exchange* told = told_by(node.id)) {
         member.store = told->sets->store;
-      }
-      if (told != nullptr && !old) {
         member.witness = !told->sets->serves;
         member.name = told->sets->name;
         member.addresses = told->sets->addresses;
       }
       set.members.push_back(std::move(member));
     }
-    set.id = mix(mix(old ? 1 : 2, ring_.id.nonce), choice_.attempt.number);
+    set.id = mix(mix(2, ring_.id.nonce), choice_.attempt.number);
     set.founded = ring_.id;
-    set.format = kFormatOfLists;
-    if (old) return set;
     set.format = config_.reads;
     for (const auto& [processor, told] : exchanges_) {
       set.format = std::min(set.format, told.sets->reads);
@@ -138,18 +116,12 @@ class Electing {
       if (newest != nullptr && MUTANT("recover_takes_first_record")) break;
       if (old != nullptr && (newest == nullptr || old->version > newest->version)) newest = old;
     }
-    if (newest == nullptr || set.format < feature::inherited_settings.format) return set;
+    if (newest == nullptr) return set;
     set.settings = newest->settings;
     // A later recovery may compare this cluster's sets with one that a founder has inherited.
-    if (set.format >= feature::cluster_callers.format && !MUTANT("recover_restarts_versions"))
-      set.version = newest->version + 1;
+    if (!MUTANT("recover_restarts_versions")) set.version = newest->version + 1;
     if (set.settings.holds_format) set.format = std::min(set.format, newest->format);
-    if (set.format < feature::shared_format_hold.format) set.settings.holds_format = false;
-    if (set.format < feature::cluster_callers.format) set.settings.lock_api = {};
-    if (set.format < feature::clock_tokens.format) set.settings.token_floor = 0;
-    if (set.format < feature::retention.format) set.settings.retaining.clear();
     for (base::RetainingLockspace& mark : set.settings.retaining) {
-      if (set.format < feature::whole_failures.format) mark.exceptions = mark.trust_exits = false;
       // The lost nodes are no members, and their programs may still run [safety rule 135].
       if (!MUTANT("recover_keeps_members_only")) mark.members_only = false;
     }
@@ -163,17 +135,18 @@ class Electing {
     return set;
   }
 
-  // Safety rules 27 and 28: all, or nobody.
-  bool found(bool unfinished) {
+  // Safety rule 27: all, or nobody.
+  bool found() {
+    const auto joins = [](const Exchange& told) { return told.sets->role == RecordRole::amnesiac; };
+    if (!all_are_here() || std::ranges::any_of(std::views::values(exchanges_), joins)) return false;
     basis_.by_all = true;
-    if (!unfinished) {
-      const auto joins = [](const auto& told) {
-        return told.second.sets->role == RecordRole::amnesiac;
-      };
-      if (std::any_of(exchanges_.begin(), exchanges_.end(), joins)) return false;
-      basis_.set = std::make_shared<const MemberSet>(with_inheritance(listed(false)));
-      return true;
-    }
+    basis_.set = std::make_shared<const MemberSet>(with_inheritance(listed()));
+    return true;
+  }
+
+  // Safety rule 28: the same goes for a founding that may have been active.
+  bool found_again() {
+    basis_.by_all = true;
     MemberSet again = *united_.set_before();
     for (Member& member : again.members) {
       const Exchange* told = told_by(member.id);
@@ -189,14 +162,6 @@ class Electing {
     return true;
   }
 
-  // Safety rule 46: from the list to a set, with the disks that are there.
-  void begin_sets() {
-    basis_.by_all = true;
-    basis_.last_set = std::make_shared<const MemberSet>(listed(true));
-    basis_.set = std::make_shared<const MemberSet>(listed(false));
-    choice_.electorates.push_back(basis_.last_set);
-  }
-
   // The set before, or the one that the table wants: once, not on top of a change in doubt, from
   // the set that it was made for, and if a majority of it is here [safety rules 34, 35].
   void go_on() {
@@ -205,7 +170,6 @@ class Electing {
     bool settled = id_of(before) == id_of(united_.last_set());
     choice_.electorates.push_back(united_.last_set());
     for (const Attempt& attempt : united_.in_doubt()) {
-      if (attempt.basis == nullptr) continue;
       settled = settled && id_of(attempt.basis->set) == id_of(before);
       if (!MUTANT("sets_in_doubt_left_out")) choice_.electorates.push_back(attempt.basis->set);
     }
@@ -226,7 +190,7 @@ class Electing {
   MemberSetPtr wanted_by_table() const {
     for (const Processor& holder : choice_.holders) {
       const Exchange& told = exchanges_.at(holder);
-      if (choice_.donor && told.sets && told.sets->wanted) return told.sets->wanted;
+      if (choice_.donor && told.sets->wanted) return told.sets->wanted;
     }
     return nullptr;
   }
@@ -239,9 +203,6 @@ class Electing {
       return member == nullptr || member->joining ? 0 : member->votes;
     };
     choose_table(exchanges_, united_.latest(), votes, choice_, trusted_origins());
-    // Who knows no sets can not read the table either.
-    std::erase_if(choice_.holders,
-                  [&](const Processor& holder) { return !exchanges_.at(holder).sets; });
   }
 
   // A disk that vouches has not been rolled back. With a majority of such disks in every set that
@@ -266,12 +227,10 @@ class Electing {
     }
     const auto agrees = [&](const MemberSetPtr& set) { return set && is_majority(*set, disks); };
     return agrees(united_.last_set()) &&
-           std::ranges::all_of(united_.in_doubt(), [&](const Attempt& attempt) {
-             return attempt.basis && agrees(attempt.basis->set);
-           });
+           std::ranges::all_of(united_.in_doubt(),
+                               [&](const Attempt& attempt) { return agrees(attempt.basis->set); });
   }
 
-  // A table from an older format gets its origin in the same way as a cold one.
   void choose_origin() {
     if (choice_.donor) choice_.origin = exchanges_.at(choice_.holders.front()).origin.of_table;
     if (choice_.origin == 0) choice_.origin = ring_.id.nonce | 1;
@@ -336,7 +295,7 @@ class Electing {
     if (new_uuid && is_first) choice_.cold_lease = std::min(choice_.cold_lease, longest_of_nodes);
   }
 
-  std::optional<base::Result<Choice, NoChoice>> finish() {
+  base::Result<Choice, NoChoice> finish() {
     if (!MUTANT("new_set_left_out") || choice_.electorates.empty()) {
       choice_.electorates.push_back(basis_.set);
     }
@@ -347,7 +306,7 @@ class Electing {
     };
     for (const auto& [processor, told] : exchanges_) {
       if (writes(told) && asked(disk_of(processor, told))) choice_.voters.push_back(processor);
-      if (told.sets) choice_.reads.emplace_back(processor.node, told.sets->reads);
+      choice_.reads.emplace_back(processor.node, told.sets->reads);
     }
     choice_.last_active = united_.last_active();
     choice_.unrefuted = united_.in_doubt();
@@ -355,19 +314,18 @@ class Electing {
     choice_.refuted = choice_.overruled.size();
     choice_.basis = std::make_shared<const Basis>(basis_);
     if (!is_enough(config_, choice_, exchanges_, choice_.voters)) {
-      return wrong(NoChoice::no_quorum);
+      return base::error(NoChoice::no_quorum);
     }
     if (choice_.unrefuted.size() + 1 > kRecordAttemptsMax ||
         choice_.overruled.size() > kRecordOverruledMax || sets_to_write() > kRecordSetsMax) {
-      return wrong(NoChoice::record_full);
+      return base::error(NoChoice::record_full);
     }
-    return base::Result<Choice, NoChoice>(std::move(choice_));
+    return std::move(choice_);
   }
 
   std::size_t sets_to_write() const {
     std::set<std::uint64_t> ids{id_of(basis_.set), id_of(basis_.last_set)};
     for (const Attempt& attempt : choice_.unrefuted) {
-      if (!attempt.basis) continue;
       ids.insert({id_of(attempt.basis->set), id_of(attempt.basis->last_set)});
     }
     ids.erase(0);
@@ -384,9 +342,10 @@ class Electing {
 
 }  // namespace
 
-std::optional<base::Result<Choice, NoChoice>> choose_by_sets(const ReplicaConfig& config,
-                                                             const evs::Configuration& ring,
-                                                             const Exchanges& exchanges) {
+base::Result<Choice, NoChoice> choose(const ReplicaConfig& config, const evs::Configuration& ring,
+                                      const Exchanges& exchanges) {
+  if (std::ranges::any_of(std::views::values(exchanges), is_outdated))
+    return base::error(NoChoice::declined);
   return Electing(config, ring, exchanges).choose();
 }
 

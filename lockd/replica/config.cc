@@ -63,8 +63,8 @@ base::Result<void, std::string> ReplicaConfig::validate() const {
   if (digest_interval == 0) {
     return wrong("digest_interval: must be positive");
   }
-  if (token_range < 2 || token_range > std::uint64_t{1} << 40) {
-    return wrong("token_range: must be 2 to 2^40");
+  if (token_range < 2 || token_range > kTokenRangeOfSets) {
+    return wrong("token_range: must be 2 to 2^20");
   }
   if (commands_max == 0 || command_bytes_max < evs::kMessageBytesMax) {
     return wrong("commands_max, command_bytes_max: there must be room for one command");

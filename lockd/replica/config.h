@@ -1,5 +1,5 @@
-// What the replica must be told before it starts. Nodes and votes must be the same on every node of
-// a cluster; the limits and intervals are this node's own.
+// What the replica must be told before it starts. Nodes and votes must be the same on all founders
+// of a cluster; the limits and intervals are this node's own.
 #pragma once
 
 #include <chrono>
@@ -38,8 +38,8 @@ struct ReplicaConfig {
   ClusterId cluster{};
   base::NodeId self{};
 
-  // Every node that the file names, self included, sorted by id and without repetition. They are
-  // the members while the cluster uses the first format, and they found the member set.
+  // Every node that the file names, self included, sorted by id and without repetition. They found
+  // the member set.
   std::vector<ReplicaNode> nodes;
 
   // The highest format that this node reads, and what else it reports about itself. Only tests
@@ -75,12 +75,7 @@ struct ReplicaConfig {
   std::uint32_t clock_drift_ppm = 1000;
 
   // A voter that has not written its record this long after the choice is an observer until it has.
-  // Before feature::prompt_epochs the ACTIVATE waits this long for it.
   Duration persist_timeout = std::chrono::milliseconds(500);
-
-  // The first format goes on this long after a disk was missing that its end needs; then it is
-  // tried again, and each time it fails the pause is twice as long.
-  Duration hold_off = std::chrono::minutes(1);
 
   // Who would found a cluster alone listens so long for one that it belongs to already. It is
   // longer than members take to be heard again.
@@ -108,10 +103,10 @@ struct ReplicaConfig {
   // It is a hash of /etc/machine-id, or 0 if that file is missing or empty [safety rule 129].
   std::uint64_t machine_id = 0;
 
-  // Fencing tokens reserved by an activation; more are reserved when half of them are used. From
-  // the second format on there are at most kTokenRangeOfSets, so that tokens stay below those which
-  // `lockd init` begins with later [safety rule 39].
-  std::uint64_t token_range = std::uint64_t{1} << 32;
+  // Fencing tokens reserved by an activation; more are reserved when half of them are used. There
+  // are at most kTokenRangeOfSets, so that tokens stay below those which `lockd init` begins with
+  // later [safety rule 39].
+  std::uint64_t token_range = kTokenRangeOfSets;
   base::TokenClock token_clock;
 
   // Commands of local sessions that may be under way; submit() answers try_again above it.

@@ -139,10 +139,7 @@ void Replica::Impl::confirm_epoch() {
   epoch_.active->confirmed = true;
   members_.on_epoch_confirmed();
   activation_.confirm(ceiling_.value());
-  if (activation_.format() >= feature::node_returns.format) {
-    const bool names_machine = activation_.format() >= feature::machines.format;
-    ring_.send_command(NodePresent{config_.boot_id, names_machine ? machine_ : 0});
-  }
+  ring_.send_command(NodePresent{config_.boot_id, machine_});
   announcements_.on_epoch_confirmed();
   if (epoch_.follows()) {
     ++table_version_;
@@ -154,8 +151,7 @@ void Replica::Impl::confirm_epoch() {
 }
 
 bool Replica::Impl::renews_early() const {
-  return epoch_.in_epoch() && !epoch_.follows() &&
-         activation_.format() >= feature::early_renewals.format;
+  return epoch_.in_epoch() && !epoch_.follows();
 }
 
 void Replica::Impl::handle_record_written(Instant now, std::uint64_t id, bool ok) {
@@ -213,7 +209,7 @@ std::optional<base::Buffer> Replica::Impl::poll_multicast(std::size_t room) {
   if (std::optional<base::Buffer> message =
           transfer_.holds_senders() && epoch_.follows()
               ? std::nullopt
-              : own_.next(ring_.regular().id, activation_.format(), !epoch_.follows(), room)) {
+              : own_.next(ring_.regular().id, !epoch_.follows(), room)) {
     statistics_.resent = own_.sent_again();
     transfer_.count_command(message->size());
     return message;

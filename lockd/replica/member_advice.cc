@@ -36,23 +36,6 @@ std::string while_founding(const ReplicaStatus& status, const std::vector<base::
          "existing cluster";
 }
 
-// While the members are the list of the files.
-std::string before_sets(const ReplicaStatus& status, const std::vector<base::NodeId>& missing) {
-  if (!status.too_old.empty()) {
-    const bool one = status.too_old.size() == 1;
-    return nodes_in_words(status.too_old) +
-           (one ? " runs an older version that" : " run older versions that") +
-           " cannot change members: update " + (one ? "it" : "them");
-  }
-  if (!missing.empty()) {
-    return nodes_in_words(missing) + (missing.size() == 1 ? " is" : " are") +
-           " absent, and all nodes must have been present together once before members can change. "
-           "If a machine no longer exists, run \"lockd init --replace\" on another one with the "
-           "same id, and start it";
-  }
-  return "";
-}
-
 // `outdated` has the versions of the nodes, where they are known.
 std::string about_outdated(const std::map<base::NodeId, std::string>& outdated) {
   const std::vector nodes(std::from_range, std::views::keys(outdated));
@@ -196,8 +179,7 @@ std::string advice_on_members(Instant now, const Replica& replica,
            "add " +
            self + " ADDRESS";
   }
-  const std::vector<base::NodeId> missing = missing_of(listed, status.configuration);
-  if (status.not_founded) return while_founding(status, missing);
+  if (status.not_founded) return while_founding(status, missing_of(listed, status.configuration));
   if (status.two_clusters) {
     return "a node in the ring belongs to another cluster with the same key and uuid. Stop it, and "
            "give it a key and a uuid of its own";
@@ -208,23 +190,16 @@ std::string advice_on_members(Instant now, const Replica& replica,
            "members. If that does not help, use lockctl recover as described in \"The voting "
            "record is full\" in operating.md";
   }
-  if (own.in_use < kFormatOfSets && !status.sets_known) {
-    std::string text = before_sets(status, missing);
-    if (!text.empty()) return text;
-  }
-  if (status.different_configuration) {
-    return "the configuration files list different nodes or votes; make them the same on all "
-           "nodes, and restart lockd";
-  }
   const MembersStatus members = replica.members();
-  return members.in_epoch && members.in_force ? about_disks(members) : "";
+  return members.in_epoch ? about_disks(members) : "";
 }
 
 std::string advice_on_votes(const MemberSet& members, std::span<const ReplicaNode> listed) {
   for (const ReplicaNode& node : listed) {
     const Member* member = members.find(node.id);
     if (member == nullptr || member->votes == node.votes) continue;
-    // Before version 0.10.0, `lockctl join` wrote votes = 0 for the new node, which is listed last.
+    // Files that `lockctl join` wrote before version 0.10.0 are still in use. They say votes = 0
+    // for the new node, which is listed last.
     if (node.votes == 0 && node.id == listed.back().id) continue;
     const std::string id = base::to_string(node.id);
     const std::string votes = std::to_string(node.votes);

@@ -20,10 +20,6 @@ bool concerns_life(const Command::Body& command) {
 void OwnCommands::add(const Command::Body& command, std::uint32_t second) {
   Own own;
   encode(command, second, own.command);
-  if (const auto older = older_form(command)) {
-    own.older_below = older->below;
-    encode(older->body, second, own.older);
-  }
   own.concerns_life = concerns_life(command);
   own.changes_members = std::holds_alternative<ChangeMembers>(command);
   if (const auto* acquire = std::get_if<Acquire>(&command)) {
@@ -39,7 +35,7 @@ void OwnCommands::add(const Command::Body& command, std::uint32_t second) {
       own.tokens = dlm::tokens_of_right(release->flags);
   }
   tokens_requested_ += own.tokens;
-  bytes_ += own.command.size() + own.older.size();
+  bytes_ += own.command.size();
   const std::uint64_t number = ++last_number_;
   commands_.emplace_hint(commands_.end(), number, std::move(own));
   unsent_.insert(unsent_.end(), number);
@@ -57,7 +53,7 @@ void OwnCommands::withdraw(const Release& release) {
   if (found != unsent_.end() && !MUTANT("own_withdrawn_sent")) settle(*found);
 }
 
-std::optional<base::Buffer> OwnCommands::next(const RingId& ring, Format format, bool only_lives,
+std::optional<base::Buffer> OwnCommands::next(const RingId& ring, bool only_lives,
                                               std::size_t room) {
   for (auto at = unsent_.upper_bound(only_lives ? no_life_up_to_ : 0); at != unsent_.end(); ++at) {
     const std::uint64_t number = *at;
@@ -67,8 +63,7 @@ std::optional<base::Buffer> OwnCommands::next(const RingId& ring, Format format,
       continue;
     }
     if (MUTANT("resent_in_reverse") && own.sent_before && number != *unsent_.rbegin()) continue;
-    base::Buffer message =
-        encode_ordered(ring, number, format < own.older_below ? own.older : own.command);
+    base::Buffer message = encode_ordered(ring, number, own.command);
     if (message.size() > room) {
       return std::nullopt;
     }
@@ -91,7 +86,7 @@ void OwnCommands::applied(std::uint64_t number) {
 void OwnCommands::settle(std::uint64_t number) {
   const auto found = commands_.find(number);
   if (found != commands_.end()) {
-    bytes_ -= found->second.command.size() + found->second.older.size();
+    bytes_ -= found->second.command.size();
     tokens_requested_ -= found->second.tokens;
     commands_.erase(found);
     unsent_.erase(number);

@@ -25,11 +25,10 @@ class OwnCommands {
   // sent any more: it would stand in others' way for nothing.
   void add(const Command::Body& command, std::uint32_t second);
 
-  // The next one to multicast in this ring, where this format is used, if its message has at most
+  // The next one to multicast in this ring, if its message has at most
   // `room` bytes. Of a node without a table only those that concern the life of a session
   // [safety rule 58]: the others would be answered by nobody.
-  std::optional<base::Buffer> next(const RingId& ring, Format format, bool only_lives,
-                                   std::size_t room);
+  std::optional<base::Buffer> next(const RingId& ring, bool only_lives, std::size_t room);
 
   // It was applied here. It stays until it is settled, for the case that its effect is discarded.
   void applied(std::uint64_t number);
@@ -55,8 +54,6 @@ class OwnCommands {
  private:
   struct Own {
     base::Buffer command;  // Its bytes, which are the same in every ring.
-    Format older_below = 0;
-    base::Buffer older;  // They, in a ring that uses a format below that.
     bool concerns_life = false;
 
     // What a request for locks is taken back by: the session, and the first and last lock.

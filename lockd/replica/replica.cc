@@ -1,7 +1,5 @@
 #include "lockd/replica/replica.h"
 
-#include <algorithm>
-#include <limits>
 #include <utility>
 
 #include "lockd/replica/impl.h"
@@ -207,18 +205,6 @@ std::optional<std::uint64_t> Replica::attempt_of_ring() const {
   if (round && round->choice() != nullptr) return round->choice()->attempt.number;
   if (round && round->no_choice()) return 0;
   return std::nullopt;
-}
-Replica::RingFormats Replica::formats_of_ring() const {
-  CHECK(attempt_of_ring().has_value());
-  const Round& round = *impl_->activation_.round();
-  RingFormats formats{std::numeric_limits<Format>::max()};
-  for (const auto& [member, exchange] : round.exchanges()) {
-    formats.read_by_all =
-        std::min(formats.read_by_all, exchange.sets ? exchange.sets->reads : Format{1});
-  }
-  if (round.choice() != nullptr && round.choice()->basis)
-    formats.attempted = round.choice()->basis->set->format;
-  return formats;
 }
 MembersStatus Replica::members() const {
   return impl_->members_.members();

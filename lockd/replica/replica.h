@@ -63,23 +63,19 @@ struct ReplicaStatus {
   evs::Configuration configuration;  // The last one announced.
   std::uint32_t votes_present = 0;   // Of its members; amnesiacs count 0.
   std::uint32_t votes_needed = 0;
-  bool amnesiac = false;     // No valid record was found: this node has no vote.
-  bool observer = false;     // Has no vote in this epoch, or is late in writing its record.
-  bool record_full = false;  // Too many unrefuted attempts: this node attempts no more.
-  bool different_configuration =
-      false;                  // A member has other nodes, votes or limits: nothing is attempted.
-  bool not_founded = false;   // There is no cluster yet, and not all are here who are to found it.
-  bool listens = false;       // Before it founds a cluster alone.
-  bool sets_known = false;    // Somebody in the ring has the cluster's member set.
-  bool lists_differ = false;  // The files of those in the ring name other nodes or votes.
-  bool no_quorum = false;     // All have spoken, and have too few votes.
-  std::vector<base::NodeId> too_old;  // In the ring, with versions that know no member sets.
-  bool declined = false;              // This version cannot run the ring's round [safety rule 143].
-  bool two_clusters = false;          // Somebody in the ring is of another cluster.
-  bool removed = false;               // This node was a member, and is none any more.
-  std::optional<Epoch> epoch;         // The active one, or that of the table held.
-  std::size_t holders = 0;            // Members with the table, in an active epoch.
-  std::uint64_t bytes_loaded = 0;     // Of the snapshot, while a member is waiting for one.
+  bool amnesiac = false;       // No valid record was found: this node has no vote.
+  bool observer = false;       // Has no vote in this epoch, or is late in writing its record.
+  bool record_full = false;    // Too many unrefuted attempts: this node attempts no more.
+  bool not_founded = false;    // There is no cluster yet, and not all are here who are to found it.
+  bool listens = false;        // Before it founds a cluster alone.
+  bool lists_differ = false;   // The files of those in the ring name other nodes or votes.
+  bool no_quorum = false;      // All have spoken, and have too few votes.
+  bool declined = false;       // This version cannot run the ring's round [safety rule 143].
+  bool two_clusters = false;   // Somebody in the ring is of another cluster.
+  bool removed = false;        // This node was a member, and is none any more.
+  std::optional<Epoch> epoch;  // The active one, or that of the table held.
+  std::size_t holders = 0;     // Members with the table, in an active epoch.
+  std::uint64_t bytes_loaded = 0;  // Of the snapshot, while a member is waiting for one.
   bool cold = false;  // The table began empty; nothing is granted before the wait is over.
   std::size_t orphans = 0;
   bool lease_live = false;
@@ -151,7 +147,7 @@ struct ReplicaStatistics {
 
 // Who belongs to the cluster, as this node knows it.
 struct MembersStatus {
-  MemberSetPtr in_force;  // Null in the first format, and before there is a cluster.
+  MemberSetPtr in_force;  // Null before there is a cluster.
   MemberSetPtr wanted;    // The change under way; null if there is none.
 
   // The last change is over: a majority has it on disk, and what it removed is not needed any more
@@ -186,7 +182,7 @@ class ReplicaObserver {
 
 class Replica {
  public:
-  // `record` is what choose_record() found; none makes this node an amnesiac. `config` must be
+  // `record` is this node's voting record; none makes this node an amnesiac. `config` must be
   // valid, and `self` be the ring member's name with its incarnation.
   Replica(const ReplicaConfig& config, base::Processor self, std::optional<Record> record);
   ~Replica();
@@ -309,7 +305,7 @@ class Replica {
   base::Duration wait_for(base::Duration lease) const;
 
   // While any member holds the cluster format, it does not rise [safety rule 107]. The others learn
-  // of a change in the next ring, for which poll_new_ring() asks. From format 12 the node also
+  // of a change in the next ring, for which poll_new_ring() asks. The node also
   // stores its hold in the member set, and only confirm_update() removes it there.
   void set_format_hold(bool held);
   void confirm_update();
@@ -394,16 +390,9 @@ class Replica {
   // The set in force alone, as members() has it.
   MemberSetPtr member_set() const;
 
-  // Returns the number of the epoch that this ring attempts, or 0 if it has no quorum. All members
+  // Returns the number of the epoch that this ring attempts, or 0 if it attempts none. All members
   // learn the same number from the ring's last EXCHANGE, and have none before.
   std::optional<std::uint64_t> attempt_of_ring() const;
-
-  // From then on, they also agree on these. A format that is not known is 1.
-  struct RingFormats {
-    Format read_by_all = 1;
-    Format attempted = 1;
-  };
-  RingFormats formats_of_ring() const;
 
   // What others outside the ring should be told now and then, without their addresses; and what was
   // heard of them, which may change ring_nodes().

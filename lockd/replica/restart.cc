@@ -11,7 +11,7 @@ namespace lockd {
 bool Replica::Impl::may_save() const {
   return !ring_.stop_reason() && activation_.may_write() &&
          (activation_.vouches_for() != 0 ||
-          (MUTANT("every_stop_vouches") && keeper_.durable()->has_sets()));
+          (MUTANT("every_stop_vouches") && keeper_.durable()->set != nullptr));
 }
 
 bool Replica::Impl::must_finish() const {

@@ -11,6 +11,19 @@
 #include "lockd/replica/outdated.h"
 
 namespace lockd {
+namespace {
+
+// A daemon that knows no member sets reads only the plain EXCHANGE, and attempts nothing in a ring
+// whose fingerprints differ.
+Exchange exchange_that_stops_old_nodes(const ReplicaConfig& config) {
+  constexpr std::uint64_t kNotForOldVersions = 0x5e75'5e75'5e75'5e75;
+  Exchange exchange;
+  exchange.fingerprint = config.fingerprint() ^ kNotForOldVersions;
+  exchange.lease = config.lease;
+  return exchange;
+}
+
+}  // namespace
 
 void RingMembers::begin_ring() {
   MUTATE("notices_end_at_install", on_activate());
@@ -19,11 +32,10 @@ void RingMembers::begin_ring() {
   record_removal();
   if (!began_) began_ = ring_.now();
   for (const Processor& member : ring_.regular().members) relatives_.forget(member.node);
-  held_off_ = holds_off();
+  listened_ = listens_first();
   advertised_format_ = format_to_advertise();
   find_ring_nodes();
-  if (config_.reads < kFormatOfSets) return ring_.send(activation_.exchange());
-  if (config_.reads >= feature::clock_tokens.format) ring_.send(activation_.clock_claim());
+  ring_.send(activation_.clock_claim());
   if (const OriginClaim claim = activation_.origin_claim(); claim != OriginClaim{})
     ring_.send(claim);
   ExchangeWithSets with_sets{activation_.exchange()};
@@ -34,8 +46,7 @@ void RingMembers::begin_ring() {
 
 void RingMembers::on_exchanges() {
   for (const auto& [processor, told] : activation_.round()->exchanges()) {
-    neighbours_.learn_format(processor.node, told.sets ? told.sets->reads : kFormatOfLists,
-                             own_cluster().in_use);
+    if (told.sets) neighbours_.learn_format(processor.node, told.sets->reads, own_cluster().in_use);
   }
   exclude_outdated();
   find_ring_nodes();
@@ -58,8 +69,7 @@ void RingMembers::on_activate() {
 }
 
 void RingMembers::on_epoch_confirmed() {
-  last_joined_ = {epoch_.active->epoch.number,
-                  activation_.choice()->basis ? activation_.choice()->basis->set : nullptr};
+  last_joined_ = {epoch_.active->epoch.number, activation_.choice()->basis->set};
 }
 
 void RingMembers::after_written() {
@@ -67,16 +77,10 @@ void RingMembers::after_written() {
   find_ring_nodes();
 }
 
-// Whether the cluster uses member sets, or may: an attempt in doubt counts as in use.
+// Whether this node belongs to a cluster, or may: an attempt in doubt counts too.
 bool RingMembers::knows_sets() const {
-  const auto names_set = [&](const Attempt& attempt) {
-    return attempt.basis != nullptr && is_member_set(attempt.basis->set);
-  };
   const std::optional<Record>& record = keeper_.durable();
-  return (epoch_.active && activation_.choice()->basis != nullptr) ||
-         (epoch_.table && epoch_.table->state.membership() != nullptr) ||
-         (record && (is_member_set(record->set) ||
-                     std::any_of(record->attempts.begin(), record->attempts.end(), names_set)));
+  return epoch_.active || epoch_.table || (record && (record->set || !record->attempts.empty()));
 }
 
 Format RingMembers::known_format() const {
@@ -86,14 +90,10 @@ Format RingMembers::known_format() const {
   };
   include(config_.inherited);
   include(member_set());
-  if (epoch_.table && epoch_.table->state.membership() != nullptr)
-    include(epoch_.table->state.membership()->wanted);
+  if (epoch_.table) include(epoch_.table->state.membership()->wanted);
   if (const std::optional<Record>& record = keeper_.durable()) {
-    if (record->last_active.number != 0) format = std::max(format, kFormatOfLists);
     include(record->set);
-    for (const Attempt& attempt : record->attempts) {
-      if (attempt.basis != nullptr) include(attempt.basis->set);
-    }
+    for (const Attempt& attempt : record->attempts) include(attempt.basis->set);
   }
   return format;
 }
@@ -110,7 +110,7 @@ Format RingMembers::format_to_advertise() const {
 
 SetsClaim RingMembers::sets_claim() const {
   SetsClaim claim;
-  claim.reads = std::max(advertised_format_, kFormatOfSets);
+  claim.reads = advertised_format_;
   const auto self = std::find_if(config_.nodes.begin(), config_.nodes.end(),
                                  [&](const ReplicaNode& node) { return node.id == self_.node; });
   claim.serves = !self->witness;
@@ -125,19 +125,12 @@ SetsClaim RingMembers::sets_claim() const {
     claim.overruled = record->overruled;
     if (record->last_active.number == 0 && !epoch_.table) claim.wanted = config_.inherited;
   }
-  claim.holds_off = held_off_ || advertised_format_ == kFormatOfLists;
+  claim.holds_off = listened_;
   if (epoch_.table) {
     claim.labelled = epoch_.table->attempt;
-    if (const Membership* membership = epoch_.table->state.membership()) {
-      claim.wanted = membership->wanted;
-    }
+    claim.wanted = epoch_.table->state.membership()->wanted;
   }
   return claim;
-}
-
-// Whether this node postpones a founding, or the end of format 1, for a limited time.
-bool RingMembers::holds_off() const {
-  return activation_.upgrade_backoff().is_waiting(ring_.now()) || listens_first();
 }
 
 // A file that names this node alone may be older than its cluster, and the disk new: then the other
@@ -164,14 +157,14 @@ bool RingMembers::listens_first() const {
 
 // Says that the record knows of the epoch that stands.
 void RingMembers::tell_confirmed() {
-  if (!epoch_.active || confirmed_sent_ || activation_.choice()->basis == nullptr) return;
+  if (!epoch_.active || confirmed_sent_) return;
   if (keeper_.durable()->last_active != epoch_.active->epoch) return;
   confirmed_sent_ = true;
   ring_.send(Confirmed{});
 }
 
 void RingMembers::on(const Processor& origin, Confirmed&&) {
-  if (!epoch_.active || done_ || activation_.choice()->basis == nullptr) return;
+  if (!epoch_.active || done_) return;
   confirmed_by_.insert(origin);
   if (activation_.round()->is_majority(confirmed_by_) || MUTANT("done_at_activate")) end_change();
 }
@@ -198,7 +191,7 @@ void RingMembers::find_ring_nodes() {
   std::set<base::NodeId> nodes{self_.node};
   if (!is_removed()) add_ring_nodes(nodes);
   ring_nodes_.assign(nodes.begin(), nodes.end());
-  if (config_.reads >= kFormatOfSets && !is_removed()) {
+  if (!is_removed()) {
     neighbours_.correct(own_cluster(), ring_nodes_);
   }
   // This node itself must stay; who else is too many has to wait.
@@ -226,16 +219,14 @@ void RingMembers::add_ring_nodes(std::set<base::NodeId>& nodes) const {
   }
   if (record) {
     add(record->set);
-    for (const Attempt& attempt : record->attempts) {
-      if (attempt.basis) add_if_decided(attempt.basis->set);
-    }
+    for (const Attempt& attempt : record->attempts) add_if_decided(attempt.basis->set);
   }
-  if (epoch_.table && epoch_.table->state.membership() != nullptr) {
+  if (epoch_.table) {
     add(epoch_.table->state.membership()->in_force);
     add_if_decided(epoch_.table->state.membership()->wanted);
   }
   if (!epoch_.active) return;
-  if (const BasisPtr& basis = activation_.choice()->basis) add(basis->set);
+  add(activation_.choice()->basis->set);
   if (done_) return;
   for (const Processor& member : ring_.regular().members) nodes.insert(member.node);
 }
@@ -252,7 +243,6 @@ bool RingMembers::is_removed() const {
 OwnCluster RingMembers::own_cluster() const {
   OwnCluster own;
   own.self = self_;
-  own.reads = config_.reads;
   MemberSetPtr set;
   if (const std::optional<Record>& record = keeper_.durable()) {
     own.epoch = record->last_active.number;
@@ -263,8 +253,12 @@ OwnCluster RingMembers::own_cluster() const {
     own.epoch = last_joined_.epoch;
     set = last_joined_.set;
   }
-  if (knows_sets()) own.in_use = set ? std::max(set->format, kFormatOfSets) : kFormatOfSets;
-  if (is_member_set(set)) own.founded = set->founded;
+  if (set != nullptr) {
+    own.in_use = set->format;
+    own.founded = set->founded;
+  } else if (knows_sets()) {
+    own.in_use = Notice::kFounding;
+  }
   own.settled = done_;
   return own;
 }
@@ -285,7 +279,7 @@ Notice RingMembers::notice() const {
 }
 
 void RingMembers::handle_notice(Instant now, const Notice& notice) {
-  if (notice.sender.node == self_.node || config_.reads < kFormatOfSets) return;
+  if (notice.sender.node == self_.node) return;
   neighbours_.hear(now, notice);
   exclude_outdated();  // A notice that was delayed must not keep a declined ring together.
   if (notice.epoch != 0 && notice.in_use >= kOldestFormat &&
@@ -324,26 +318,20 @@ bool RingMembers::poll_new_ring() {
 }
 
 bool RingMembers::wants_another_ring() const {
-  if (held_off_ && !holds_off() && !MUTANT("postponed_founding_forgotten")) return true;
+  if (listened_ && !listens_first() && !MUTANT("postponed_founding_forgotten")) return true;
   if (yielded_) return epoch_.active.has_value();
-  if (epoch_.serving()) {
-    if (advertised_format_ != format_to_advertise() && !MUTANT("format_hold_change_unannounced"))
-      return true;
-    const Membership* membership = epoch_.table->state.membership();
-    if (membership == nullptr) return false;
-    return membership->wanted != nullptr && *epoch_.active->holders.begin() == self_;
-  }
-  // The first format has to go on without the disk that does not write.
-  return activation_.upgrade_backoff().is_waiting(ring_.now()) && !epoch_.active &&
-         ring_.regular().members.front() == self_ && activation_.choice() != nullptr &&
-         activation_.choice()->basis && activation_.choice()->basis->by_all;
+  if (!epoch_.serving()) return false;
+  if (advertised_format_ != format_to_advertise() && !MUTANT("format_hold_change_unannounced"))
+    return true;
+  return epoch_.table->state.membership()->wanted != nullptr &&
+         *epoch_.active->holders.begin() == self_;
 }
 
 // What needs no person: a member that has joined gets its vote, and the format rises [safety rule
 // 45].
 void RingMembers::change_by_itself() {
   const Membership* membership = epoch_.table->state.membership();
-  if (membership == nullptr || membership->wanted != nullptr || change_sent_ || !done_ ||
+  if (membership->wanted != nullptr || change_sent_ || !done_ ||
       *epoch_.active->holders.begin() != self_ || !may_change_by_itself(*membership)) {
     return;
   }
@@ -358,7 +346,7 @@ void RingMembers::change_by_itself() {
   std::optional<MemberSet> next = next_by_itself(*membership, holders, here);
   if (!next) return;
   for (const auto& [processor, told] : activation_.round()->exchanges()) {
-    if (told.sets) learn_name(*next, processor.node, told.sets->name);
+    learn_name(*next, processor.node, told.sets->name);
   }
   send_change(std::move(*next));
 }
@@ -389,10 +377,9 @@ bool RingMembers::holds_format() const {
 void RingMembers::share_format_hold() {
   if (!holds_format_ && !update_confirmed_) return;
   const Membership* membership = epoch_.table->state.membership();
-  if (membership == nullptr || membership->wanted != nullptr || change_sent_ || !done_) return;
+  if (membership->wanted != nullptr || change_sent_ || !done_) return;
   const MemberSet& set = *membership->in_force;
-  if (set.format < feature::shared_format_hold.format ||
-      set.settings.holds_format == holds_format_) {
+  if (set.settings.holds_format == holds_format_) {
     update_confirmed_ = false;
   } else if (MemberSet next = with_format_hold(set, holds_format_);
              bytes_of(next) <= kMemberSetBytesMax) {
@@ -401,19 +388,18 @@ void RingMembers::share_format_hold() {
 }
 
 MemberSetPtr RingMembers::member_set() const {
-  if (epoch_.active && epoch_.active->confirmed && activation_.choice()->basis)
-    return activation_.choice()->basis->set;
-  if (epoch_.table && epoch_.table->state.membership() != nullptr) {
+  if (epoch_.active && epoch_.active->confirmed) return activation_.choice()->basis->set;
+  if (epoch_.table) {
     return epoch_.table->state.membership()->in_force;
   }
   const std::optional<Record>& record = keeper_.durable();
-  return record && is_member_set(record->set) ? record->set : nullptr;
+  return record ? record->set : nullptr;
 }
 
 MembersStatus RingMembers::members() const {
   MembersStatus status;
   status.in_force = member_set();
-  if (epoch_.table && epoch_.table->state.membership() != nullptr) {
+  if (epoch_.table) {
     status.wanted = epoch_.table->state.membership()->wanted;
   }
   status.in_epoch = epoch_.active && epoch_.active->confirmed;

@@ -1,5 +1,5 @@
 // Manages cluster membership: what this node reports about member sets, which nodes it admits to
-// its ring, and how a membership change completes [safety rules 27 to 46].
+// its ring, and how a membership change completes [safety rules 27 to 45].
 #pragma once
 
 #include <optional>
@@ -58,7 +58,6 @@ class RingMembers : private ReplicaContext {
   void find_ring_nodes();
   void add_ring_nodes(std::set<base::NodeId>& nodes) const;
   bool is_removed() const;
-  bool holds_off() const;
   bool wants_another_ring() const;
   bool must_yield_to(const Notice& other) const;
 
@@ -84,7 +83,7 @@ class RingMembers : private ReplicaContext {
   std::vector<base::NodeId> ring_nodes_;  // The nodes allowed in this node's ring. Sorted.
   bool new_ring_asked_ = false;           // In this ring.
   std::optional<Instant> began_;          // Its first ring.
-  bool held_off_ = false;                 // When this ring began.
+  bool listened_ = false;                 // When this ring began.
 
   // The members whose records say that the epoch was active, and whether they are a majority of its
   // votes [safety rule 36].

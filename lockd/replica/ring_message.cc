@@ -13,12 +13,11 @@ using base::ByteReader;
 using base::ByteWriter;
 using base::Duration;
 
-// Kinds in the order of RingMessage::Body; never reused for another meaning.
+// A number is never reused for another meaning, which is why 0x12 is missing.
 enum class MessageKind : std::uint8_t {
   exchange = 0x10,
   persisted,
-  activate,
-  ordered,
+  ordered = 0x13,
   want,
   snapshot,
   chunk,
@@ -27,7 +26,7 @@ enum class MessageKind : std::uint8_t {
   raise,
   raised,
   exchange_with_sets,
-  activate_with_set,
+  activate,
   confirmed,
   clock,
   origin,
@@ -262,14 +261,12 @@ void write_body(ByteWriter& out, base::Buffer&, const Persisted& m) {
 }
 
 void write_body(ByteWriter& out, base::Buffer&, const Activate& m) {
-  out.u8(static_cast<std::uint8_t>(m.set ? MessageKind::activate_with_set : MessageKind::activate));
-  if (m.set) {
-    write_member_set(out, *m.set);
-    out.u8(static_cast<std::uint8_t>(m.reads.size()));
-    for (const auto& [node, format] : m.reads) {
-      out.node(node);
-      out.u16(format);
-    }
+  out.u8(static_cast<std::uint8_t>(MessageKind::activate));
+  write_member_set(out, m.set);
+  out.u8(static_cast<std::uint8_t>(m.reads.size()));
+  for (const auto& [node, format] : m.reads) {
+    out.node(node);
+    out.u16(format);
   }
   out.u64(m.number);
   write_flag(out, m.donor.has_value());
@@ -281,12 +278,18 @@ void write_body(ByteWriter& out, base::Buffer&, const Activate& m) {
   out.u64(m.token_base);
   write_duration(out, m.lease_max);
   write_duration(out, m.cold_lease);
-  if (m.has_session_leases()) m.leases.serialize(out);
-  if (m.set && m.set->format >= feature::absent_waiters.format) write_flag(out, m.is_restart);
+  m.leases.serialize(out);
+  write_flag(out, m.is_restart);
 }
 
 Activate read_activate(ByteReader& in) {
   Activate m;
+  m.set = read_member_set(in);
+  m.reads.resize(in.count8(evs::kMembersMax));
+  for (auto& [node, format] : m.reads) {
+    node = in.node();
+    format = in.u16();
+  }
   m.number = in.u64();
   if (read_flag(in)) {
     m.donor = read_label(in);
@@ -296,21 +299,8 @@ Activate read_activate(ByteReader& in) {
   m.token_base = in.u64();
   m.lease_max = read_duration(in);
   m.cold_lease = read_duration(in);
-  return m;
-}
-
-Activate read_activate_with_set(ByteReader& in) {
-  const MemberSet set = read_member_set(in);
-  std::vector<std::pair<base::NodeId, Format>> reads(in.count8(evs::kMembersMax));
-  for (auto& [node, format] : reads) {
-    node = in.node();
-    format = in.u16();
-  }
-  Activate m = read_activate(in);
-  m.set = set;
-  m.reads = std::move(reads);
-  if (m.has_session_leases()) m.leases = LeaseTerms::deserialize(in);
-  if (set.format >= feature::absent_waiters.format) m.is_restart = read_flag(in);
+  m.leases = LeaseTerms::deserialize(in);
+  m.is_restart = read_flag(in);
   return m;
 }
 
@@ -514,8 +504,6 @@ std::optional<RingMessage::Body> read_body(const RingId& ring, ByteReader& in) {
       return Raised{in.u64()};
     case MessageKind::exchange_with_sets:
       return read_exchange_with_sets(in);
-    case MessageKind::activate_with_set:
-      return read_activate_with_set(in);
     case MessageKind::confirmed:
       return Confirmed{};
     case MessageKind::clock:

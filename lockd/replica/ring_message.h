@@ -52,9 +52,9 @@ struct Delivered {
 // At most this many ACTIVATEs are remembered; see Exchange::forgotten.
 constexpr std::size_t kDeliveredMax = 8;
 
-// What only programs say that know member sets, from the second format on.
+// The part of an EXCHANGE that its plain form lacks.
 struct SetsClaim {
-  Format reads = kFormatOfSets;  // The highest that this program can.
+  Format reads = kNewestFormat;  // The highest that this program can.
   bool serves = true;            // No witness.
   std::string program;           // The version, for people.
   std::string name;
@@ -67,7 +67,7 @@ struct SetsClaim {
   MemberSetPtr set;  // Of the record's last_active.
   std::vector<Overruled> overruled;
 
-  // A founding, or the change to member sets, failed for want of somebody's disk: not now.
+  // The sender postpones a founding while it listens for an existing cluster [safety rule 27].
   bool holds_off = false;
 
   // Of the table that it holds: the attempt of its label, and the set that is to be next. A founder
@@ -76,7 +76,7 @@ struct SetsClaim {
   MemberSetPtr wanted;
 };
 
-// Precedes the EXCHANGE of a daemon that reads format 12. Older daemons drop it.
+// Precedes the EXCHANGE.
 struct ClockClaim {
   std::uint64_t token_ceiling = 0;  // By the sender's wall clock, or 0 if that is implausible.
   std::uint32_t drift_ppm = 0;      // The largest one in its configuration and its record.
@@ -105,13 +105,12 @@ struct Exchange {
   // none of them.
   std::uint64_t forgotten = 0;
 
-  std::optional<SetsClaim> sets;  // None: of a program that knows no member sets.
+  std::optional<SetsClaim> sets;  // None: only the plain form has arrived [safety rule 143].
   ClockClaim clock{};
   OriginClaim origin{};
 };
 
-// Goes before the EXCHANGE of a program that knows member sets, and says the same and more. One
-// that does not drops it, and reads the EXCHANGE.
+// Precedes the plain EXCHANGE, and replaces its contents. The plain one still completes the round.
 struct ExchangeWithSets {
   Exchange exchange;
 };
@@ -131,17 +130,13 @@ struct Activate {
   base::Duration lease_max{0};   // The longest lease promised from now on or before.
   base::Duration cold_lease{0};  // The longest one promised before: what a cold start waits for.
 
-  // From the second format on: the epoch's set, and which formats the members of the ring read.
-  std::optional<MemberSet> set{};
+  // The epoch's set, and which formats the members of the ring read.
+  MemberSet set{};
   std::vector<std::pair<base::NodeId, Format>> reads{};
-
-  // They are sent if the set has feature::session_leases.
   LeaseTerms leases{};
 
-  // The donor was saved, so all its members count as departed. It needs feature::absent_waiters.
+  // The donor was saved, so all its members count as departed.
   bool is_restart = false;
-
-  bool has_session_leases() const { return set && set->format >= feature::session_leases.format; }
 
   friend bool operator==(const Activate&, const Activate&) = default;
 };

@@ -25,9 +25,9 @@ inline RingPolicy ring_policy(const MemberSetPtr& set, const std::vector<Replica
   for (const Member& member : set->members) {
     policy.votes[member.id] = member.joining ? 0 : member.votes;
   }
-  policy.heartbeats = set->format >= feature::heartbeats.format;
+  policy.heartbeats = true;
   // In a smaller ring, the saved datagrams are not worth the additional step.
-  if (set->format >= feature::collected_acknowledgements.format) policy.collect_from_members = 5;
+  policy.collect_from_members = 5;
   return policy;
 }
 

@@ -45,7 +45,7 @@ std::optional<NoChoice> Round::no_choice() const {
   return outcome_ && !outcome_->has_value() ? std::optional(outcome_->error()) : std::nullopt;
 }
 
-std::optional<Activate> Round::proposal(bool patience) const {
+std::optional<Activate> Round::proposal() const {
   const Choice* chosen = choice();
   if (chosen == nullptr) {
     return std::nullopt;
@@ -58,17 +58,12 @@ std::optional<Activate> Round::proposal(bool patience) const {
   activate.token_base = chosen->token_base;
   activate.lease_max = chosen->lease_max;
   activate.cold_lease = chosen->cold_lease;
-  if (chosen->basis) {
-    activate.set = *chosen->basis->set;
-    activate.reads = chosen->reads;
-    activate.leases = chosen->leases;
-    activate.is_restart = chosen->donor && activate.set->format >= feature::absent_waiters.format &&
-                          exchanges_.at(chosen->holders.front()).origin.is_saved;
-  }
-  const bool all = activate.voters == chosen->voters;
-  if ((!all && patience && !MUTANT("activate_before_majority_wrote")) || !valid(activate)) {
-    return std::nullopt;
-  }
+  activate.set = *chosen->basis->set;
+  activate.reads = chosen->reads;
+  activate.leases = chosen->leases;
+  activate.is_restart = chosen->donor && exchanges_.at(chosen->holders.front()).origin.is_saved;
+  if (MUTANT("epoch_waits_for_slow_disk") && activate.voters != chosen->voters) return std::nullopt;
+  if (!valid(activate)) return std::nullopt;
   return activate;
 }
 
@@ -81,8 +76,7 @@ bool Round::valid(const Activate& activate) const {
       activate.number == chosen->attempt.number && activate.donor == chosen->donor &&
       activate.departures == chosen->departures && activate.token_base == chosen->token_base &&
       activate.lease_max == chosen->lease_max && activate.cold_lease == chosen->cold_lease &&
-      activate.set.has_value() == (chosen->basis != nullptr) &&
-      (!activate.set || *activate.set == *chosen->basis->set) && activate.reads == chosen->reads &&
+      activate.set == *chosen->basis->set && activate.reads == chosen->reads &&
       activate.leases == chosen->leases;
   const bool written =
       std::all_of(activate.voters.begin(), activate.voters.end(),
@@ -96,7 +90,7 @@ bool Round::valid(const Activate& activate) const {
 }
 
 bool Round::is_majority(const std::set<Processor>& written) const {
-  return is_majority_of_epoch(config_, *choice(), exchanges_, {written.begin(), written.end()});
+  return is_majority_of_epoch(*choice(), exchanges_, {written.begin(), written.end()});
 }
 
 }  // namespace lockd

@@ -40,9 +40,8 @@ class Round {
   std::optional<NoChoice> no_choice() const;
   bool is_declined() const { return no_choice() == NoChoice::declined; }
 
-  // The ACTIVATE to send: when all who may count have written, or, without patience, when a
-  // majority has.
-  std::optional<Activate> proposal(bool patience) const;
+  // The ACTIVATE to send, once enough voters have written.
+  std::optional<Activate> proposal() const;
 
   // Whether an ACTIVATE ordered now is one: it repeats the choice, and its voters have written and
   // are a majority.

@@ -168,17 +168,9 @@ State Staging::take() {
 
 void apply_activate(const RingId& ring, const Activate& activate, State& state, Effects& effects) {
   state.raise_token_base(activate.token_base);
-  // After a void attempt, the departures must not create what the lower format cannot store.
-  const bool format_falls = state.lease_terms() != nullptr && !activate.has_session_leases();
-  if (format_falls) state.drop_lease_terms();
-  const bool limits_fall = state.has(feature::many_restarts) && activate.set &&
-                           activate.set->format < feature::many_restarts.format;
-  const bool set_first = (format_falls || limits_fall) && !MUTANT("departures_in_void_format");
-  if (activate.set && set_first) state.begin_membership(*activate.set, activate.reads);
-  if (!activate.has_session_leases()) state.raise_longest_lease(activate.lease_max);
   state.apply_departures(ring, activate.departures, effects, absent_nodes(activate));
-  if (activate.set && !set_first) state.begin_membership(*activate.set, activate.reads);
-  if (activate.has_session_leases()) state.set_lease_terms(activate.leases);
+  state.begin_membership(activate.set, activate.reads);
+  state.set_lease_terms(activate.leases);
 }
 
 }  // namespace lockd

@@ -48,13 +48,9 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
       } else if (!set && (is_voter || is_founder)) {
         status.votes_present += config_.votes_of(processor.node);
       }
-      if (!told.sets) status.too_old.push_back(processor.node);
-      status.sets_known |= told.sets && is_member_set(told.sets->set);
       status.lists_differ |= told.fingerprint != own_list;
     }
     status.record_full = activation_.round()->no_choice() == NoChoice::record_full;
-    status.different_configuration =
-        activation_.round()->no_choice() == NoChoice::different_configuration;
     status.no_quorum =
         activation_.round()->no_choice() == NoChoice::no_quorum && !ring_.in_transition();
     if (status.no_quorum && status.votes_present >= status.votes_needed)
@@ -84,10 +80,10 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
 }
 
 LeaseStatus Replica::Impl::leases() const {
-  const LeaseTerms* terms = epoch_.table ? epoch_.table->state.lease_terms() : nullptr;
+  const Duration limit = epoch_.table ? epoch_.table->state.lease_terms()->limit : config_.lease;
   const Duration recorded = keeper_.durable() ? keeper_.durable()->lease_max : config_.lease;
-  return {config_.lease, activation_.lease_limit(), terms != nullptr ? terms->limit : config_.lease,
-          expiry_.promises_last(std::nullopt), expiry_.wait_for(recorded)};
+  return {config_.lease, activation_.lease_limit(), limit, expiry_.promises_last(std::nullopt),
+          expiry_.wait_for(recorded)};
 }
 
 std::optional<ColdStart> Replica::Impl::cold_start(Instant now) const {

@@ -9,26 +9,17 @@
 namespace lockd {
 
 void StopAnnouncements::announce() {
-  if (!std::exchange(announces_, true) && (epoch_.in_epoch() || remembers_stops())) send();
+  if (!std::exchange(announces_, true)) send();
 }
 
 bool StopAnnouncements::is_announcing() const {
   const MemberSetPtr set = members_.member_set();
-  const bool has_no_quorum = activation_.round() && activation_.round()->no_choice();
-  return announces_ && !delivered_ && (!has_no_quorum || remembers_stops()) && set != nullptr &&
-         !set->settings.retaining.empty();
-}
-
-bool StopAnnouncements::remembers_stops() const {
-  const MemberSetPtr set = members_.member_set();
-  return set != nullptr && set->format >= feature::remembered_stops.format;
+  return announces_ && !delivered_ && set != nullptr && !set->settings.retaining.empty();
 }
 
 void StopAnnouncements::send() {
   delivered_ = false;
-  const MemberSetPtr set = members_.member_set();
-  if (set != nullptr && set->format >= feature::retention.format)
-    ring_.send_command(NodeStopping{});
+  if (members_.member_set() != nullptr) ring_.send_command(NodeStopping{});
 }
 
 // A daemon that is in the ring speaks for its node itself.
@@ -40,12 +31,12 @@ void StopAnnouncements::begin_ring() {
     return set == nullptr || set->find(daemon.node) == nullptr ||
            std::ranges::count(ring_.regular().members, daemon.node, &Processor::node) > 0;
   });
-  if (announces_ && remembers_stops() && !MUTANT("stop_announced_once")) send();
+  if (announces_ && !MUTANT("stop_announced_once")) send();
 }
 
 void StopAnnouncements::on_epoch_confirmed() {
   if (announces_ && !MUTANT("stop_announced_once")) send();
-  if (!remembers_stops() || MUTANT("stop_without_quorum_forgotten")) return;
+  if (MUTANT("stop_without_quorum_forgotten")) return;
   for (const Processor& daemon : unrecorded_) {
     if (!std::ranges::binary_search(ring_.regular().members, daemon))
       ring_.send_command(NodeStopped{daemon});

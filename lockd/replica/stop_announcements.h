@@ -30,7 +30,6 @@ class StopAnnouncements : private ReplicaContext {
   void take_over(std::set<Processor> unrecorded) { unrecorded_ = std::move(unrecorded); }
 
  private:
-  bool remembers_stops() const;
   void send();
   bool others_keep_table() const;
 

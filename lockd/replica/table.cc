@@ -31,10 +31,9 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
     epoch_.table.emplace(EpochState::Table{State(config_.state_limits), epoch_.new_lineage(), 0,
                                            attempt, choice.origin});
     State& state = epoch_.table->state;
-    state.start_cold(ring_.regular().id, activate.token_base,
-                     activate.has_session_leases() ? activate.cold_lease : activate.lease_max);
-    if (activate.set) state.begin_membership(*activate.set, activate.reads);
-    if (activate.has_session_leases()) state.set_lease_terms(activate.leases);
+    state.start_cold(ring_.regular().id, activate.token_base, activate.cold_lease);
+    state.begin_membership(activate.set, activate.reads);
+    state.set_lease_terms(activate.leases);
     transfer_.stop_loading();
     ++statistics_.cold_starts;
     discard_effects();

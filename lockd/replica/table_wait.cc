@@ -11,10 +11,7 @@ namespace lockd {
 void TableWait::on_choice(Instant now, const Round& round) {
   const Choice& choice = *round.choice();
   // A founding needs all its nodes, and counts from its own ring [safety rule 73].
-  if (choice.donor || !choice.basis || choice.basis->last_active.number == 0 ||
-      choice.basis->set->format < feature::session_leases.format) {
-    return;
-  }
+  if (choice.donor || choice.basis->last_active.number == 0) return;
   count_from_first_ring(round);
   if (MUTANT("cold_start_ignores_absent_table")) return;
   for (const Member& member : choice.basis->set->members) {

@@ -14,7 +14,7 @@ class TokenBudget {
  public:
   // `clock` is the clock's ceiling, or 0 if it is unknown. `next` is the next unused token.
   TokenBudget(const ReplicaConfig& config, std::uint64_t clock, std::uint64_t next)
-      : full_range_(std::min(config.token_range, kTokenRangeOfSets)),
+      : full_range_(config.token_range),
         headroom_(clock > next ? clock - next : 0),
         applies_(clock != 0 && next < clock + kCatchUpSecondsMax * config.token_clock.per_second) {}
 

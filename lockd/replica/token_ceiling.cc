@@ -16,12 +16,11 @@ void TokenCeiling::on_activate() {
 }
 
 void TokenCeiling::raise_if_near() {
-  const std::uint64_t range = activation_.token_range();
+  const std::uint64_t range = config_.token_range;
   const std::uint64_t next = epoch_.table->state.next_token();
   const std::uint64_t left = token_ceiling_ - std::min(token_ceiling_, next);
   if (raise_sent_ || left >= range / 2) return;
-  const bool by_clock = activation_.format() >= feature::clock_tokens.format;
-  const TokenBudget budget(config_, by_clock ? ring_.clock_ceiling(ring_.now()) : 0, next);
+  const TokenBudget budget(config_, ring_.clock_ceiling(ring_.now()), next);
   if (left >= budget.limit(range) / 2) return;
   raise_sent_ = true;
   ring_.send(Raise{next + budget.limit(left + range)});
@@ -30,7 +29,7 @@ void TokenCeiling::raise_if_near() {
 // All members may be asking at the same moment, so each takes only its share.
 base::LockFlags TokenCeiling::limit_caching(Instant now, base::LockFlags flags,
                                             std::uint64_t requested) const {
-  if (!epoch_.table || !epoch_.table->state.has(feature::clock_tokens)) return flags;
+  if (!epoch_.table) return flags;
   const TokenBudget budget(config_, ring_.clock_ceiling(now), epoch_.table->state.next_token());
   for (const base::LockFlags dispensable : {base::lock_flag::busy, base::lock_flag::keep}) {
     const std::uint64_t own = requested + dlm::tokens_of_right(flags);

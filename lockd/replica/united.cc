@@ -5,30 +5,17 @@
 #include "base/mutant.h"
 
 namespace lockd {
-namespace {
 
 using base::Processor;
 
-Format format_of(const MemberSetPtr& set) {
-  return set == nullptr ? kFormatOfLists : set->format;
-}
-
-}  // namespace
-
 United::United(const Exchanges& exchanges) : exchanges_(exchanges) {
-  find_whether_sets_are_known();
   for (const auto& [processor, told] : exchanges) {
-    if (told.sets) hear(told);
+    hear(told);
     if (MUTANT("own_record_decides")) break;
   }
   for (const auto& [epoch, attempt] : attempts_) {
-    if (attempt.basis) known_active(attempt.basis->last_active, attempt.basis->last_set);
-  }
-  // All epochs of the first format have one list, so whoever knows it knows it for all.
-  for (const auto& [epoch, attempt] : attempts_) {
-    if (last_set_ != nullptr || last_active_.number == 0) break;
-    if (attempt.basis && !is_member_set(attempt.basis->last_set))
-      last_set_ = attempt.basis->last_set;
+    known_active(attempt.basis->last_active, attempt.basis->last_set);
+    if (MUTANT("attempt_taken_for_active")) known_active(epoch, attempt.basis->set);
   }
   for (const auto& [epoch, attempt] : attempts_) {
     if (epoch.number > last_active_.number) judge(attempt);
@@ -41,7 +28,7 @@ United::United(const Exchanges& exchanges) : exchanges_(exchanges) {
 // later, its record would call that epoch active [safety rule 20].
 void United::settle_own_attempt() {
   const Attempt& last = in_doubt_.back();
-  if (exchanges_.size() != 1 || last.basis == nullptr || last.members.size() != 1 ||
+  if (exchanges_.size() != 1 || last.members.size() != 1 ||
       last.members.front().node != exchanges_.begin()->first.node ||
       !is_majority(*last.basis->set, disks())) {
     return;
@@ -65,26 +52,18 @@ std::uint64_t United::highest_number() const {
   return highest;
 }
 
-Format United::in_use() const {
-  Format highest = format_of(last_set_);
-  for (const Attempt& attempt : in_doubt_) {
-    if (attempt.basis) highest = std::max(highest, format_of(attempt.basis->set));
-  }
-  return highest;
-}
-
 MemberSetPtr United::set_before() const {
   MemberSetPtr set = last_set_;
   Epoch best = last_active_;
   for (const Attempt& attempt : in_doubt_) {
-    if (rank(attempt.epoch) > rank(best) && attempt.basis) {
+    if (rank(attempt.epoch) > rank(best)) {
       best = attempt.epoch;
       set = attempt.basis->set;
     }
   }
   if (!MUTANT("set_comes_with_the_table")) return set;
   for (const Attempt& attempt : tables_) {
-    if (rank(attempt.epoch) > rank(best) && attempt.basis) {
+    if (rank(attempt.epoch) > rank(best)) {
       best = attempt.epoch;
       set = attempt.basis->set;
     }
@@ -95,6 +74,7 @@ MemberSetPtr United::set_before() const {
 std::optional<Epoch> United::latest() const {
   Epoch best = last_active_;
   for (const auto* attempts : {&in_doubt_, &tables_}) {
+    if (attempts == &in_doubt_ && MUTANT("unrefuted_attempt_ignored")) continue;
     for (const Attempt& attempt : *attempts) {
       if (rank(attempt.epoch) > rank(best)) best = attempt.epoch;
     }
@@ -113,10 +93,9 @@ std::vector<Disk> United::disks() const {
 std::vector<base::NodeId> United::awaited_by_change() const {
   std::vector<MemberSetPtr> sets;
   for (const Attempt& attempt : in_doubt_) {
-    if (attempt.basis && id_of(attempt.basis->set) != id_of(last_set_))
-      sets.push_back(attempt.basis->set);
+    if (id_of(attempt.basis->set) != id_of(last_set_)) sets.push_back(attempt.basis->set);
   }
-  if (sets.empty() || !is_member_set(last_set_)) return {};
+  if (sets.empty() || last_set_ == nullptr) return {};
   sets.push_back(last_set_);
 
   const std::vector<Disk> present = disks();
@@ -133,32 +112,15 @@ std::vector<base::NodeId> United::awaited_by_change() const {
 }
 
 bool United::tried(const MemberSet& set) const {
-  const auto is_it = [&](const auto& known) {
-    return known.second.basis && id_of(known.second.basis->set) == set.id;
-  };
+  const auto is_it = [&](const auto& known) { return id_of(known.second.basis->set) == set.id; };
   return std::any_of(attempts_.begin(), attempts_.end(), is_it) ||
          std::any_of(overruled_.begin(), overruled_.end(),
                      [&](const auto& over) { return over.second == set.id; });
 }
 
-// Once an epoch with a member set is known to have been active, all members had written one. What
-// is said without is of an older version that ran where it should not have.
-void United::find_whether_sets_are_known() {
-  for (const auto& [processor, told] : exchanges_) {
-    if (!told.sets) continue;
-    sets_known_ = sets_known_ || (told.record && is_member_set(told.sets->set));
-    for (const Delivered& delivered : told.delivered) {
-      const BasisPtr& basis = delivered.attempt.basis;
-      sets_known_ = sets_known_ || (delivered.regular && basis && is_member_set(basis->set));
-    }
-  }
-}
-
 void United::hear(const Exchange& told) {
   if (told.record) {
-    if (told.sets->set != nullptr || !sets_known_) {
-      known_active(told.record->last_active, told.sets->set);
-    }
+    known_active(told.record->last_active, told.sets->set);
     for (const Attempt& attempt : told.record->attempts) add(attempt);
   }
   if (!MUTANT("overruled_forgotten")) {
@@ -166,42 +128,33 @@ void United::hear(const Exchange& told) {
   }
   for (const Delivered& delivered : told.delivered) {
     add(delivered.attempt);
-    const BasisPtr& basis = delivered.attempt.basis;
-    if (delivered.regular && counts(basis)) {
-      known_active(delivered.attempt.epoch, basis ? basis->set : nullptr);
-    }
+    if (delivered.regular) known_active(delivered.attempt.epoch, delivered.attempt.basis->set);
   }
   if (!told.table) return;
-  const Attempt label = told.sets->labelled.value_or(Attempt{told.table->label.epoch, {}});
-  if (!counts(label.basis)) return;
-  add(label);
-  labels_.insert(label.epoch);
+  add(*told.sets->labelled);
+  labels_.insert(told.sets->labelled->epoch);
 }
 
 void United::add(const Attempt& attempt) {
-  if (!counts(attempt.basis)) return;
   Attempt& known = attempts_.try_emplace(attempt.epoch, attempt).first->second;
   if (known.members.empty()) known.members = attempt.members;
-  if (known.basis == nullptr) known.basis = attempt.basis;
 }
 
 void United::known_active(const Epoch& epoch, const MemberSetPtr& set) {
-  if (is_member_set(set) && is_member_set(last_set_) && set->founded != last_set_->founded) {
+  if (set != nullptr && last_set_ != nullptr && set->founded != last_set_->founded) {
     two_clusters_ = true;
   }
   if (epoch > last_active_) {
     last_active_ = epoch;
-    last_set_ = set;
-  } else if (epoch == last_active_ && last_set_ == nullptr) {
     last_set_ = set;
   }
 }
 
 void United::judge(const Attempt& attempt) {
   const bool labelled = labels_.count(attempt.epoch) != 0;
-  if (overruled_.count(attempt.epoch) != 0 || is_refuted(attempt)) {
+  if (is_overruled(attempt.epoch) || is_refuted(attempt)) {
     overrule(attempt);
-    if (labelled) tables_.push_back(attempt);
+    if (labelled && !MUTANT("label_refuted")) tables_.push_back(attempt);
   } else if (!labelled && (is_of_the_past(attempt) || is_impossible(attempt))) {
     overrule(attempt);
   } else {
@@ -209,8 +162,14 @@ void United::judge(const Attempt& attempt) {
   }
 }
 
+bool United::is_overruled(const Epoch& epoch) const {
+  const auto has_its_number = [&](const auto& one) { return one.first.number == epoch.number; };
+  if (MUTANT("epoch_by_number_only")) return std::ranges::any_of(overruled_, has_its_number);
+  return overruled_.contains(epoch);
+}
+
 void United::overrule(const Attempt& attempt) {
-  overruled_.emplace(attempt.epoch, attempt.basis ? id_of(attempt.basis->set) : 0);
+  overruled_.emplace(attempt.epoch, id_of(attempt.basis->set));
 }
 
 // Safety rule 32 a, which is safety rule 15: a member of its ring, not restarted since, did not
@@ -219,9 +178,11 @@ bool United::is_refuted(const Attempt& attempt) const {
   const Epoch& epoch = attempt.epoch;
   return std::any_of(exchanges_.begin(), exchanges_.end(), [&](const auto& member) {
     const auto& [processor, told] = member;
-    if (!std::binary_search(attempt.members.begin(), attempt.members.end(), processor)) {
-      return false;
-    }
+    const bool was_member =
+        MUTANT("restarted_member_refutes")
+            ? std::ranges::contains(attempt.members, processor.node, &Processor::node)
+            : std::ranges::binary_search(attempt.members, processor);
+    if (!was_member) return false;
     const auto is_it = [&](const Delivered& one) { return one.attempt.epoch == epoch; };
     return epoch.number > told.forgotten &&
            std::none_of(told.delivered.begin(), told.delivered.end(), is_it);
@@ -230,7 +191,7 @@ bool United::is_refuted(const Attempt& attempt) const {
 
 // Safety rule 32 c: it did not know the last epoch known active, so that one was active without it.
 bool United::is_of_the_past(const Attempt& attempt) const {
-  if (attempt.basis == nullptr || last_active_.number == 0) return false;
+  if (last_active_.number == 0) return false;
   if (MUTANT("attempt_of_the_past_stands")) return false;
   return attempt.basis->last_active != last_active_ &&
          std::ranges::find(attempt.basis->in_doubt, last_active_) == attempt.basis->in_doubt.end();
@@ -238,7 +199,7 @@ bool United::is_of_the_past(const Attempt& attempt) const {
 
 // Safety rule 32 b: so many disks here have not written it that no majority can have.
 bool United::is_impossible(const Attempt& attempt) const {
-  if (attempt.basis == nullptr || MUTANT("nobody_counts_who_wrote")) return false;
+  if (MUTANT("nobody_counts_who_wrote")) return false;
   std::vector<Disk> without;
   for (const auto& [processor, told] : exchanges_) {
     if (!writes(told) || !told.record) continue;

@@ -21,7 +21,7 @@ inline std::uint64_t id_of(const MemberSetPtr& set) {
 
 // Whether this disk can write, and so may be asked to.
 inline bool writes(const Exchange& told) {
-  return told.sets && told.sets->has_record && told.sets->role != RecordRole::removed;
+  return told.sets->has_record && told.sets->role != RecordRole::removed;
 }
 
 inline Disk disk_of(const base::Processor& processor, const Exchange& told) {
@@ -30,7 +30,7 @@ inline Disk disk_of(const base::Processor& processor, const Exchange& told) {
 
 class United {
  public:
-  // `exchanges` must outlive this object.
+  // `exchanges` must outlive this object, and none may be outdated (lockd/replica/outdated.h).
   explicit United(const Exchanges& exchanges);
 
   const Epoch& last_active() const { return last_active_; }
@@ -44,7 +44,6 @@ class United {
   std::vector<Overruled> overruled() const;
 
   std::uint64_t highest_number() const;
-  Format in_use() const;
 
   // Returns the set of the highest epoch that may have been active. The set in an overruled
   // attempt's table does not count [safety rule 33].
@@ -65,13 +64,12 @@ class United {
   std::vector<Disk> disks() const;
 
  private:
-  void find_whether_sets_are_known();
-  bool counts(const BasisPtr& basis) const { return basis != nullptr || !sets_known_; }
   void hear(const Exchange& told);
   void add(const Attempt& attempt);
   void known_active(const Epoch& epoch, const MemberSetPtr& set);
   void judge(const Attempt& attempt);
   void settle_own_attempt();
+  bool is_overruled(const Epoch& epoch) const;
   void overrule(const Attempt& attempt);
   bool is_refuted(const Attempt& attempt) const;
   bool is_of_the_past(const Attempt& attempt) const;
@@ -79,7 +77,6 @@ class United {
   std::tuple<std::uint64_t, bool, base::RingId> rank(const Epoch& epoch) const;
 
   const Exchanges& exchanges_;
-  bool sets_known_ = false;
   Epoch last_active_;
   MemberSetPtr last_set_;
   bool two_clusters_ = false;

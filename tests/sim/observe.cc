@@ -260,8 +260,8 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
   told.ring = epoch.ring;
   told.members = members;
   for (const base::Processor& voter : activate.voters) told.voters.push_back(voter.node);
-  told.votes_in_all = votes_of(*activate.set);
-  for (const lockd::Member& member : activate.set->members) {
+  told.votes_in_all = votes_of(activate.set);
+  for (const lockd::Member& member : activate.set.members) {
     const bool voted = std::ranges::find(told.voters, member.id) != told.voters.end();
     told.votes += voted && !member.joining ? member.votes : 0;
   }
@@ -288,7 +288,7 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
   check_format_hold();
   lock_checker_.activated(now_, machines_[acting_]->processor(), configuration.kind, told);
   say(acting_, "ACTIVATE epoch " + std::to_string(epoch.number) + " in format " +
-                   std::to_string(activate.set->format) +
+                   std::to_string(activate.set.format) +
                    (told.cold ? " cold"
                               : " with the table of epoch " + std::to_string(told.donor_epoch) +
                                     " at " + base::to_string(told.donor)));

@@ -33,7 +33,7 @@ base::Result<std::unique_ptr<evs::net::Member>, std::string> create_ring_member(
     uv_loop_t& loop, const Config& config, evs::net::Keyring keys, const MemberSetPtr& set,
     RingAddresses& addresses, evs::net::Member::Listener& listener) {
   evs::net::MemberConfig ring = ring_member_config(config, std::move(keys));
-  if (is_member_set(set)) addresses.book().learn(*set);
+  if (set != nullptr) addresses.book().learn(*set);
   addresses.bind_to(config.bind);
   if (config.is_dev) addresses.isolate();
   auto nodes = addresses.first(ring.ring.nodes);
@@ -47,7 +47,7 @@ base::Result<std::unique_ptr<evs::net::Member>, std::string> create_ring_member(
 AddressBook::Addresses addresses_in(const Config& config) {
   AddressBook::Addresses addresses;
   for (const NodeConfig& node : config.nodes) {
-    // Older files may list several addresses, of which older versions used only the first.
+    // Unless the file turns the second link on, only the first address of a node is used.
     const std::size_t links = config.second_link ? kMemberAddressesMax : 1;
     for (std::size_t link = 0; link < std::min(links, node.addresses.size()); ++link)
       addresses[node.id].push_back(to_string(node.addresses[link]));

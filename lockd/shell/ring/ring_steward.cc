@@ -34,7 +34,7 @@ void RingSteward::attend(base::Instant now) {
   const evs::Node& node = member_.node();
   if (std::exchange(installs_, node.statistics().installs) != node.statistics().installs)
     unplanned_.update(node.recorder(), nodes_);
-  let_floor_move(now);
+  let_floor_move();
   if (daemon_.poll_new_ring()) member_.form_anew();
   paths_.attend(now);
   if (now.boot >= told_at_ + kNoticeInterval) tell(now);
@@ -89,23 +89,10 @@ void RingSteward::apply_policy() {
   member_.collect_acknowledgements_from(policy.collect_from_members);
 }
 
-// An older program would take no token of a ring in which the floor moves. So all members have to
-// know it, also one that was set back to an older version: that is looked at in each ring anew.
-void RingSteward::let_floor_move(base::Instant now) {
-  const State* table = daemon_.replica().table();
-  const std::uint64_t version = table == nullptr ? 0 : daemon_.replica().table_version();
-  if (std::exchange(table_, version) == version) return;
-  bool known = table != nullptr && table->has(feature::rights);
-  if (known) {
-    const ReplicaStatus status = daemon_.replica().status(now);
-    const auto& reads = table->membership()->reads;
-    known = status.too_old.empty() &&
-            std::ranges::all_of(status.configuration.members, [&](const base::Processor& member) {
-              const auto format = reads.find(member.node);
-              return format != reads.end() && format->second >= kFormatOfRights;
-            });
-  }
-  member_.let_floor_move(known);
+// A daemon that is too old for the cluster would take no token of a ring in which the floor moves.
+// A ring with an active epoch has no such member [safety rule 143].
+void RingSteward::let_floor_move() {
+  member_.let_floor_move(daemon_.replica().table() != nullptr);
 }
 
 // If this node can take none of its addresses, say because its machine has moved, it keeps the one

@@ -53,7 +53,7 @@ class RingSteward {
  private:
   void follow(base::Instant now);
   void apply_policy();
-  void let_floor_move(base::Instant now);
+  void let_floor_move();
   void place(std::vector<evs::net::NodeAddresses> nodes);
   std::string cannot_take(const std::vector<std::string>& own) const;
   void tell(base::Instant now);
@@ -73,7 +73,6 @@ class RingSteward {
   std::uint64_t names_ = 0;                      // The name changes applied so far.
   bool unplaced_ = true;                         // Something has changed.
   std::string refused_;                          // Why an address is not used.
-  std::uint64_t table_ = 0;                      // The table version that was last checked.
   base::Duration told_at_{0};
 };
 

@@ -319,7 +319,7 @@ Round round_of(const Scene& scene) {
   return round;
 }
 
-TEST_CASE("an ACTIVATE needs a majority of votes that have written, and patience waits for all") {
+TEST_CASE("an ACTIVATE needs a majority of votes that have written") {
   Scene scene;
   scene.member(1);
   scene.member(2);
@@ -329,17 +329,16 @@ TEST_CASE("an ACTIVATE needs a majority of votes that have written, and patience
   REQUIRE(round.choice() != nullptr);
   round.add(life(1), Persisted{1});
   round.add(life(2), Persisted{1});
-  CHECK_FALSE(round.proposal(false).has_value());
+  CHECK_FALSE(round.proposal().has_value());
   round.add(life(3), Persisted{2});  // Another base: of another round [safety rule 22].
   round.add(life(5), Persisted{1});  // No member.
-  CHECK_FALSE(round.proposal(false).has_value());
+  CHECK_FALSE(round.proposal().has_value());
   round.add(life(3), Persisted{1});
-  CHECK_FALSE(round.proposal(true).has_value());
-  REQUIRE(round.proposal(false).has_value());
-  CHECK(round.proposal(false)->voters == std::vector{life(1), life(2), life(3)});
+  REQUIRE(round.proposal().has_value());
+  CHECK(round.proposal()->voters == std::vector{life(1), life(2), life(3)});
   round.add(life(4), Persisted{1});
-  REQUIRE(round.proposal(true).has_value());
-  CHECK(round.valid(*round.proposal(true)));
+  REQUIRE(round.proposal().has_value());
+  CHECK(round.valid(*round.proposal()));
 }
 
 TEST_CASE("an ACTIVATE that differs from the choice, or counts who has not written, is none") {
@@ -351,7 +350,7 @@ TEST_CASE("an ACTIVATE that differs from the choice, or counts who has not writt
   round.add(life(1), Persisted{1});
   round.add(life(2), Persisted{1});
   round.add(life(3), Persisted{1});
-  const Activate right = *round.proposal(true);
+  const Activate right = *round.proposal();
   CHECK(round.valid(right));
   Activate wrong = right;
   wrong.number += 1;
@@ -361,6 +360,9 @@ TEST_CASE("an ACTIVATE that differs from the choice, or counts who has not writt
   CHECK_FALSE(round.valid(wrong));
   wrong = right;
   wrong.donor = Label{};
+  CHECK_FALSE(round.valid(wrong));
+  wrong = right;
+  wrong.set.id += 1;
   CHECK_FALSE(round.valid(wrong));
   wrong = right;
   wrong.voters = {life(1), life(2), life(4)};

@@ -352,7 +352,7 @@ class MembersHistory : public History, private ReplicaObserver {
   void activated(const Epoch& epoch, const std::vector<Processor>&, const std::vector<Processor>&,
                  const Activate& activate, const evs::Configuration& configuration) override {
     if (configuration.kind != evs::ConfigurationKind::regular) return;
-    const MemberSet& set = *activate.set;
+    const MemberSet& set = activate.set;
     if (epoch.number <= last_epoch_) return;
     if (last_set_ && set.id != last_set_->id) ++seen_["change.in_force"];
     if (last_set_ && set.founded != last_set_->founded) fail("the cluster was founded twice");

@@ -105,7 +105,6 @@ std::vector<RingMessage> one_of_each() {
   exchange.delivered = {{{{3, sample_ring(1)}, {sample_life(1), sample_life(2)}}, true}};
   exchange.forgotten = 2;
   Activate activate;
-  activate.set.emplace().format = kNewestFormat;
   activate.reads = {{base::NodeId{1}, kNewestFormat}};
   activate.leases.limit = 2s;
   activate.number = 5;

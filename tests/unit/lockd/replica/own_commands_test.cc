@@ -27,7 +27,7 @@ Release take_back(std::uint64_t id, std::uint64_t lock) {
 // The commands that it wants to send in the next ring.
 std::vector<Command::Body> sent(OwnCommands& own) {
   std::vector<Command::Body> bodies;
-  while (const auto message = own.next(ring(2), kNewestFormat, false, kRoom)) {
+  while (const auto message = own.next(ring(2), false, kRoom)) {
     bodies.push_back(std::get<Ordered>(decode_ring_message(*message)->body).command.body);
   }
   return bodies;

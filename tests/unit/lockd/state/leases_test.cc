@@ -19,9 +19,8 @@ struct LeaseBench : Bench {
     leave_rings_of(departures);
     Activate message;
     message.departures = departures;
-    message.set.emplace().format = kOldestFormat;
-    message.set->members.push_back(
-        {.id = base::NodeId{1}, .name = "", .addresses = {}, .more = {}});
+    message.set.format = kOldestFormat;
+    message.set.members.push_back({.id = base::NodeId{1}, .name = "", .addresses = {}, .more = {}});
     message.leases = {limit, {{kOne.node, 2s}, {kTwo.node, 5s}}};
     Effects effects;
     apply_activate(now_ring, message, state, effects);
