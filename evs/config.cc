@@ -4,11 +4,12 @@
 #include <bit>
 
 #include "base/mutant.h"
+#include "base/result.h"
 #include "evs/frame.h"
 
 namespace evs {
 
-base::Result<void, std::string> Config::validate() const {
+Result<void, std::string> Config::validate() const {
   const auto wrong = [](std::string what) { return base::error(std::move(what)); };
   if (nodes.empty()) return wrong("nodes: at least one node is needed");
   if (nodes.size() > kMembersMax) return wrong("nodes: at most 32 nodes can form a ring");

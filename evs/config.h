@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/result.h"
 #include "base/time.h"
 #include "evs/node_mask.h"
+#include "evs/result.h"
 
 namespace evs {
 
@@ -144,7 +144,7 @@ struct Config {
   bool is_majority(NodeMask among) const;
 
   // The first thing wrong with these values, naming the field; or nothing.
-  base::Result<void, std::string> validate() const;
+  Result<void, std::string> validate() const;
 };
 
 // For networks that lose nearly everything, with copies of each datagram (evs/net/repeater.h): the

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "base/result.h"
 
 namespace evs {
 
@@ -157,7 +158,7 @@ void Member::handle_timeout(Instant now) {
   drain_loopback(now);
 }
 
-base::Result<void, MulticastError> Member::queue(Service service, Buffer&& payload) {
+Result<void, MulticastError> Member::queue(Service service, Buffer&& payload) {
   if (std::holds_alternative<Left>(state_)) return base::error(MulticastError::left);
   if (payload.size() > kMessageBytesMax) return base::error(MulticastError::too_long);
   if (!send_queue_.push(service, std::move(payload))) return base::error(MulticastError::try_again);

@@ -26,7 +26,7 @@ class Member {
 
   void handle_datagram(Instant now, base::NodeId from, base::Bytes datagram);
   void handle_timeout(Instant now);
-  base::Result<void, MulticastError> queue(Service service, Buffer&& payload);
+  Result<void, MulticastError> queue(Service service, Buffer&& payload);
   void send_queued(Instant now);
   void leave(Instant now);
 

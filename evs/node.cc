@@ -22,16 +22,15 @@ void Node::handle_datagram(Instant now, base::NodeId from, base::Bytes datagram)
 void Node::handle_timeout(Instant now) {
   impl_->handle_timeout(now);
 }
-base::Result<void, MulticastError> Node::multicast(Instant now, Service service,
-                                                   base::Bytes payload) {
+Result<void, MulticastError> Node::multicast(Instant now, Service service, base::Bytes payload) {
   const auto queued = queue(service, payload);
   if (queued) send_queued(now);
   return queued;
 }
-base::Result<void, MulticastError> Node::queue(Service service, base::Bytes payload) {
+Result<void, MulticastError> Node::queue(Service service, base::Bytes payload) {
   return queue(service, Buffer(payload.begin(), payload.end()));
 }
-base::Result<void, MulticastError> Node::queue(Service service, Buffer&& payload) {
+Result<void, MulticastError> Node::queue(Service service, Buffer&& payload) {
   return impl_->queue(service, std::move(payload));
 }
 void Node::send_queued(Instant now) {

@@ -19,6 +19,7 @@
 #include "evs/flight_recorder.h"
 #include "evs/node_mask.h"
 #include "evs/node_status.h"
+#include "evs/result.h"
 #include "evs/statistics.h"
 #include "evs/trace.h"
 
@@ -56,12 +57,12 @@ class Node {
 
   // Queues a message of up to kMessageBytesMax bytes for everyone in the ring, this member
   // included. It is numbered in the regular configuration that stands when the token comes by.
-  base::Result<void, MulticastError> multicast(Instant now, Service service, base::Bytes payload);
+  Result<void, MulticastError> multicast(Instant now, Service service, base::Bytes payload);
 
   // The two halves of multicast(), so that several messages share a packet. send_queued() has to
   // follow before any other input.
-  base::Result<void, MulticastError> queue(Service service, base::Bytes payload);
-  base::Result<void, MulticastError> queue(Service service, Buffer&& payload);
+  Result<void, MulticastError> queue(Service service, base::Bytes payload);
+  Result<void, MulticastError> queue(Service service, Buffer&& payload);
   void send_queued(Instant now);
 
   // Leaves the ring for good: tells the others, then falls silent. Queued messages are dropped.

@@ -37,7 +37,6 @@ foreach(header
     base/bytes.h
     base/ids.h
     base/random.h
-    base/result.h
     base/time.h
     evs/config.h
     evs/event.h
@@ -48,6 +47,7 @@ foreach(header
     evs/node.h
     evs/node_mask.h
     evs/node_status.h
+    evs/result.h
     evs/statistics.h
     evs/trace.h)
   get_filename_component(folder ${header} DIRECTORY)

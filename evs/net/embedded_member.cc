@@ -22,7 +22,7 @@ class EmbeddedMember::Impl : private Member::Listener {
     return {};
   }
 
-  base::Result<void, MulticastError> multicast(Service service, base::Bytes payload) {
+  Result<void, MulticastError> multicast(Service service, base::Bytes payload) {
     auto taken = member_->multicast(service, payload);
     if (!taken && taken.error() == MulticastError::try_again) awaited_ = payload.size();
     return taken;
@@ -53,7 +53,7 @@ class EmbeddedMember::Impl : private Member::Listener {
 EmbeddedMember::EmbeddedMember(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 EmbeddedMember::~EmbeddedMember() = default;
 
-base::Result<std::unique_ptr<EmbeddedMember>, std::string> EmbeddedMember::create(
+Result<std::unique_ptr<EmbeddedMember>, std::string> EmbeddedMember::create(
     uv_loop_t& loop, const EmbeddedConfig& config, Listener& listener) {
   ClusterId cluster{};
   if (config.cluster.empty() || config.cluster.size() > cluster.size()) {
@@ -83,7 +83,7 @@ base::Result<std::unique_ptr<EmbeddedMember>, std::string> EmbeddedMember::creat
   return std::unique_ptr<EmbeddedMember>(new EmbeddedMember(std::move(impl)));
 }
 
-base::Result<void, MulticastError> EmbeddedMember::multicast(Service service, base::Bytes payload) {
+Result<void, MulticastError> EmbeddedMember::multicast(Service service, base::Bytes payload) {
   return impl_->multicast(service, payload);
 }
 

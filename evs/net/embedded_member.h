@@ -18,9 +18,9 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
-#include "base/result.h"
 #include "evs/explanation.h"
 #include "evs/node.h"
+#include "evs/result.h"
 
 namespace evs::net {
 
@@ -69,8 +69,9 @@ class EmbeddedMember {
   // Reads the key, binds this node's address and starts; the ring forms while the loop runs. `loop`
   // and `listener` are borrowed, and outlive the member. The error is a sentence for people that
   // says what is wrong, and what to do. Reading the file may wait for the disk.
-  static base::Result<std::unique_ptr<EmbeddedMember>, std::string> create(
-      uv_loop_t& loop, const EmbeddedConfig& config, Listener& listener);
+  static Result<std::unique_ptr<EmbeddedMember>, std::string> create(uv_loop_t& loop,
+                                                                     const EmbeddedConfig& config,
+                                                                     Listener& listener);
 
   // Falls silent at once; the others find out by their time-outs. Call leave() before, to tell
   // them. The loop must run once more before it is closed.
@@ -83,7 +84,7 @@ class EmbeddedMember {
   // gets there. With Service::safe it is delivered when every member has it, or when those that are
   // lost are told to be. Errors: try_again, the queue is full and on_writable() follows; too_long;
   // left, after leave().
-  base::Result<void, MulticastError> multicast(Service service, base::Bytes payload);
+  Result<void, MulticastError> multicast(Service service, base::Bytes payload);
 
   // Tells the others, for good, and sends nothing any more. What waits in the queue is dropped: who
   // wants it delivered waits for its own last message first. Harmless when repeated.

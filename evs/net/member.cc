@@ -99,7 +99,7 @@ Member::~Member() {
   close_and_delete(soon_);
 }
 
-base::Result<void, MulticastError> Member::multicast(Service service, base::Bytes payload) {
+Result<void, MulticastError> Member::multicast(Service service, base::Bytes payload) {
   const auto queued = queue(service, payload);
   if (queued) send_queued();
   return queued;

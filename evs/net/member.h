@@ -116,11 +116,11 @@ class Member {
   Member& operator=(const Member&) = delete;
 
   // As evs::Node has them.
-  base::Result<void, MulticastError> multicast(Service service, base::Bytes payload);
-  base::Result<void, MulticastError> queue(Service service, base::Bytes payload) {
+  Result<void, MulticastError> multicast(Service service, base::Bytes payload);
+  Result<void, MulticastError> queue(Service service, base::Bytes payload) {
     return node_.queue(service, payload);
   }
-  base::Result<void, MulticastError> queue(Service service, base::Buffer&& payload) {
+  Result<void, MulticastError> queue(Service service, base::Buffer&& payload) {
     return node_.queue(service, std::move(payload));
   }
   void send_queued();

@@ -86,8 +86,8 @@ void TestRing::inject(Number from, Number to, base::Bytes datagram) {
   drain(to);
 }
 
-base::Result<void, MulticastError> TestRing::multicast(Number number, Service service,
-                                                       const std::string& text) {
+Result<void, MulticastError> TestRing::multicast(Number number, Service service,
+                                                 const std::string& text) {
   auto result = node(number).multicast(now_, service, base::bytes_of(text));
   drain(number);
   return result;

@@ -85,8 +85,7 @@ class TestRing {
   void release_held();
   void inject(Number from, Number to, base::Bytes datagram);
 
-  base::Result<void, MulticastError> multicast(Number number, Service service,
-                                               const std::string& text);
+  Result<void, MulticastError> multicast(Number number, Service service, const std::string& text);
   void leave(Number number);
   void set_nodes(Number number, const std::vector<Number>& nodes);
   void form_anew(Number number);
