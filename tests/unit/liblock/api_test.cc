@@ -461,7 +461,7 @@ TEST_CASE("questions are answered page by page, without a session and without a 
   CHECK(lock_status(client, &info) == 0);
   CHECK(info.epoch == 12);
   CHECK(std::string(info.state.data) == "active");
-  REQUIRE(info.counters_len == 1);
+  REQUIRE(info.counters_len == 2);
   CHECK(info.counters[0].value == 7);
 
   // A program built against a shorter struct gets what it knows.

@@ -195,6 +195,7 @@ BarriersPage FakeBarriers::list(const BarriersQuery& query) const {
   BarriersPage page;
   page.query = query.query;
   page.primary = true;
+  page.detailed = query.detailed;
   table_.visit({}, 1000, [&](const barrier::BarrierView& view) {
     const barrier::Name after{query.after_lockspace, query.after_barrier};
     const bool wanted = query.lockspace.empty() || query.lockspace == view.name.lockspace;
@@ -205,6 +206,7 @@ BarriersPage FakeBarriers::list(const BarriersQuery& query) const {
                                view.config.two_steps, view.auto_delete, view.patience};
     page.items.push_back({view.name.lockspace, view.name.barrier, config, round_of(view.entering),
                           round_of(view.inside)});
+    if (query.detailed) page.details.emplace_back();
   });
   return page;
 }

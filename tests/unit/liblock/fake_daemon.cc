@@ -11,6 +11,11 @@
 #include <stdexcept>
 
 namespace liblock_test {
+namespace {
+
+constexpr base::Duration kMargin = std::chrono::milliseconds(20);
+
+}  // namespace
 
 FakeDaemon::FakeDaemon() {
   char folder[] = "/tmp/liblock-test-XXXXXX";
@@ -236,6 +241,10 @@ void FakeDaemon::on_request(Peer& peer, const Request& request) {
     ++keepalives_;
     if (keepalive->acknowledged == RequestId{}) ++silent_keepalives_;
     say(peer, State{primary, 1, note(peer)});
+  } else if (const auto* capabilities = std::get_if<Capabilities>(&request)) {
+    say(peer, Margin{kMargin});
+    if (capabilities->lease.length > base::Duration::zero())
+      say(peer, LeaseGranted{base::Duration(lease_ns.load()) + kMargin, {}, note(peer)});
   } else if (std::holds_alternative<Close>(request)) {
     peer.end = true;
   } else if (const auto* more = std::get_if<BarrierMore>(&request)) {
@@ -291,7 +300,7 @@ void FakeDaemon::on_request(Peer& peer, const Request& request) {
     answer.query = status->query;
     answer.epoch = 12;
     answer.state = "active";
-    answer.counters = {{"digests_compared", 7}};
+    answer.counters = {{"digests_compared", 7}, {kFormatCounter, base::kNewestFormat}};
     say(peer, answer);
   } else if (const auto* members = std::get_if<MembersQuery>(&request)) {
     Members answer;
@@ -302,6 +311,7 @@ void FakeDaemon::on_request(Peer& peer, const Request& request) {
     ClusterView answer;
     answer.query = cluster->query;
     answer.version = 3;
+    answer.format = base::kNewestFormat;
     answer.nodes.resize(2);
     answer.nodes[1].node = NodeId{2};
     say(peer, answer);

@@ -149,10 +149,10 @@ class IdealGroup {
   }
 
  protected:
-  // A subclass with a table overrides these. serve() returns whether anything happened.
-  virtual bool uses_grants(const Programs&) const { return false; }
-  virtual void on_entry(Program&) {}
-  virtual bool serve(Program&) { return false; }
+  // The subclass has the table. serve() returns whether anything happened.
+  virtual bool uses_grants(const Programs&) const = 0;
+  virtual void on_entry(Program&) = 0;
+  virtual bool serve(Program&) = 0;
 
   Programs with(const Program& one) {
     Programs found;

@@ -3,13 +3,13 @@
 
 #include "base/random.h"
 #include "liblock/group/control.h"
-#include "tests/unit/liblock/group_member_fixture.h"
+#include "tests/unit/liblock/group_grants_fixture.h"
 
 namespace liblock::group::test {
 namespace {
 
 // Two members share a state of many windows.
-struct Pair : IdealGroup {
+struct Pair : GrantingGroup {
   explicit Pair(const MemberConfig& config = small_config())
       : a(add(nullptr, config)), b(add(&a, config)) {
     for (int i = 0; i < 300; ++i) text += std::to_string(i);
@@ -350,11 +350,19 @@ TEST_CASE_FIXTURE(Pair, "after a cold start the newest copy wins even if it arri
   for (const Program* one : {&a, &b, &empty}) CHECK(one->state == text + "x");
 }
 
-TEST_CASE_FIXTURE(Pair, "a state that is brought back waits for members with a newer one") {
+// Without a safe message, the table has no record of the copies that may be newer.
+TEST_CASE_FIXTURE(GrantingGroup,
+                  "a state that is brought back waits for members with a newer one") {
+  Program& a = add(nullptr);
+  Program& b = add(&a);
+  std::string text = "t";
+  REQUIRE(a.member.send(base::bytes_of(text), false));
+  run();
   disconnect(a);
-  b.send("x");
+  REQUIRE(b.member.send(base::bytes_of("x"), false));
   run();
   disconnect(b);
+  a.events.clear();
   enter(a, nullptr, false);
   run(kTimeout);
   form_ring({&a}, true);

@@ -224,6 +224,8 @@ TEST_CASE("a lock that is lost while it converts is given back whatever its toke
   REQUIRE(wire.events.size() == 2);
   CHECK(std::get<GrantLost>(wire.events[0]).request == lock);
   CHECK(std::get<ConversionFailed>(wire.events[1]).failure == Failure::lost);
+  CHECK(wire.all_sent<protocol::Release>().empty());
+  wire.await_margin();
   const auto release = wire.only_sent<protocol::Release>();
   CHECK(release.lock == lock);
   CHECK((release.flags & flag::force) != 0);

@@ -56,6 +56,8 @@ TEST_CASE(
   wire.pass(1ms);
   wire.tick();
   CHECK(wire.only_event<GrantLost>().request == held);
+  CHECK(wire.machine.wants_connection());
+  wire.await_margin();
   CHECK_FALSE(wire.machine.wants_connection());
   wire.disconnect();
   wire.pass(1s);

@@ -198,6 +198,8 @@ TEST_CASE(
 
   // Lost is final, and the daemon hears of it, so that the lock does not stay ours in the table.
   CHECK(wire.machine.valid_for(wire.now, held) == 0s);
+  CHECK(wire.all_sent<protocol::Release>().empty());
+  wire.await_margin();
   REQUIRE(wire.all_sent<protocol::Release>().size() == 1);
   CHECK(wire.all_sent<protocol::Release>()[0].lock == held);
   CHECK(wire.all_sent<protocol::Release>()[0].token == Token{9});

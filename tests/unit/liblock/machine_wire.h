@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "liblock/client/client_machine.h"
@@ -18,6 +19,7 @@ using protocol::LeaseNote;
 using protocol::Mode;
 
 inline constexpr Duration kLease = 2s;
+inline constexpr Duration kMargin = 200ms;
 
 inline ClientConfig with_lease(Duration length, bool or_less = false) {
   ClientConfig config;
@@ -36,6 +38,7 @@ struct Wire {
   std::vector<Event> events;            // But for those of jeopardy.
   std::vector<bool> jeopardy;           // Began, or ended.
   protocol::Stamp newest;               // Stamp that the daemon has received.
+  bool awaits_margin = false;
 
   void drain() {
     while (auto event = machine.poll_event()) {
@@ -52,6 +55,7 @@ struct Wire {
         protocol::Request request = *protocol::decode_request(**content);
         if (const auto* word = std::get_if<protocol::Capabilities>(&request)) {
           last_before_welcome = word->last;
+          awaits_margin = true;
           continue;
         }
         sent.push_back(std::move(request));
@@ -68,6 +72,11 @@ struct Wire {
   void tick() {
     machine.handle_timeout(now);
     drain();
+  }
+  // After a loss, the client releases nothing and keeps its connection for this long.
+  void await_margin() {
+    pass(kMargin);
+    tick();
   }
   void connect() {
     machine.handle_connected(now);
@@ -98,6 +107,7 @@ struct Wire {
     welcome.primary = true;
     welcome.note = note();
     say(welcome);
+    if (std::exchange(awaits_margin, false)) say(protocol::Margin{kMargin});
   }
   void open() {
     connect();

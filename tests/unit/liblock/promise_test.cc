@@ -7,13 +7,8 @@
 namespace liblock_test {
 namespace {
 
-constexpr Duration kToldMargin = 200ms;
-
 struct CachingWire : Wire {
-  explicit CachingWire(ClientConfig config = {}) : Wire(std::move(config)) {
-    open();
-    say(protocol::Margin{kToldMargin});
-  }
+  explicit CachingWire(ClientConfig config = {}) : Wire(std::move(config)) { open(); }
 
   RequestId hold_cached(const std::string& name) {
     const RequestId request = acquire(name);
@@ -87,15 +82,15 @@ TEST_CASE("a lost lock is released only after the margin, and in order [safety r
   wire.run_for(kLease);
   REQUIRE(wire.only_event<GrantLost>().request == held);
   wire.acquire("a");
-  CHECK(wire.machine.next_timeout() == wire.now.boot + kToldMargin);
+  CHECK(wire.machine.next_timeout() == wire.now.boot + kMargin);
 
   // One clock alone does not end the wait.
-  wire.now.boot += kToldMargin;
+  wire.now.boot += kMargin;
   wire.tick();
   CHECK(wire.all_sent<protocol::Release>().empty());
   CHECK(wire.all_sent<protocol::Acquire>().empty());
   wire.clear();
-  wire.run_for(kToldMargin);
+  wire.run_for(kMargin);
   REQUIRE(wire.sent.size() == 2);
   CHECK(std::get<protocol::Release>(wire.sent[0]).lock == held);
   CHECK(std::holds_alternative<protocol::Acquire>(wire.sent[1]));
@@ -107,7 +102,7 @@ TEST_CASE("a connection that is of no use stays open for the margin too [safety 
   wire.say(protocol::EvsCredit{});
   wire.run_for(kLease);
   CHECK(wire.machine.wants_connection());
-  wire.run_for(kToldMargin);
+  wire.run_for(kMargin);
   CHECK_FALSE(wire.machine.wants_connection());
 }
 

@@ -23,7 +23,8 @@ Examination three_healthy_nodes() {
   status.quorum = 2;
   status.lease = std::chrono::seconds(2);
   status.counters = {{"disk_sync_microseconds", 500'000}, {"agent_certificate_expires", 1'209'600}};
-  seen.members.cluster.emplace();
+  seen.members.cluster.emplace().format = base::kOldestFormat;
+  seen.members.cluster->version = 1;
   for (const std::uint32_t id : {1U, 2U, 3U}) {
     protocol::Member& member = seen.members.members.emplace_back();
     protocol::ClusterNode& node = seen.members.cluster->nodes.emplace_back();
@@ -125,7 +126,6 @@ TEST_CASE("the doctor finds each fault, and nothing else") {
 Examination three_inspected_nodes() {
   Examination seen = three_healthy_nodes();
   seen.status.status.node = protocol::NodeId{1};
-  seen.members.cluster->format = 12;
   for (const protocol::Member& member : seen.members.members)
     seen.inspected.push_back({member.node});
   return seen;
