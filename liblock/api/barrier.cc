@@ -78,16 +78,6 @@ lock_barrier_round round_of(const std::optional<BarrierRound>& from) {
   return {base::value(from->generation), from->arrived, from->missing};
 }
 
-// Others hang up on a question for details.
-int know_details(lock_client* client, bool& known) {
-  return liblock::ask<Status>(client, StatusQuery{}, [&](const Status& status) {
-    known = std::ranges::any_of(status.counters, [](const Counter& counter) {
-      return counter.name == kFormatCounter && counter.value >= kFormatWithBarrierDetails;
-    });
-    return 0;
-  });
-}
-
 lock_barrier_item item_of(const BarrierItem& from, const BarrierDetail& detail) {
   lock_barrier_item item{};
   item.size = sizeof item;
@@ -126,13 +116,13 @@ lock_barrier_use use_of(const BarrierUse& from) {
 
 int visit_all(lock_client* client, BarriersQuery question, lock_barrier_visit_fn* visit,
               void* arg) {
-  if (const int error = know_details(client, question.detailed)) return error;
+  question.detailed = true;
   for (;;) {
     const auto answer = client->client.query(question);
     if (!answer) return answer.error();
     const auto* page = std::get_if<BarriersPage>(&*answer);
     if (page == nullptr || (page->more && page->items.empty())) return LOCK_ERROR_PROTOCOL;
-    if (page->detailed && page->details.size() != page->items.size()) return LOCK_ERROR_PROTOCOL;
+    if (page->details.size() != page->items.size()) return LOCK_ERROR_PROTOCOL;
     for (std::size_t i = 0; i < page->items.size(); ++i) {
       const BarrierItem& from = page->items[i];
       // A listing that does not move on would never end.
@@ -142,8 +132,7 @@ int visit_all(lock_client* client, BarriersQuery question, lock_barrier_visit_fn
       }
       question.after_lockspace = from.lockspace;
       question.after_barrier = from.barrier;
-      const lock_barrier_item item =
-          item_of(from, page->detailed ? page->details[i] : BarrierDetail{});
+      const lock_barrier_item item = item_of(from, page->details[i]);
       if (const int stop = visit(&item, arg)) return stop;
     }
     if (!page->more) return 0;
@@ -275,8 +264,7 @@ int lock_barrier_uses(lock_client* client, lock_barrier_use_fn* visit, void* arg
   return guarded(client, [&] {
     if (visit == nullptr) return int{LOCK_ERROR_INVALID};
     BarriersQuery question;
-    if (const int error = know_details(client, question.detailed)) return error;
-    if (!question.detailed) return int{LOCK_ERROR_VERSION};
+    question.detailed = true;
     return liblock::ask<BarriersPage>(client, question, [&](const BarriersPage& page) {
       for (const BarrierUse& from : page.uses) {
         const lock_barrier_use use = use_of(from);

@@ -129,7 +129,7 @@ class Client {
   int set_permissions(std::string_view lockspace, std::uint16_t permissions);
 
   // Returns 0, NOT_FOUND (the grant has ended), BUSY (the session has other locks), PERMISSION,
-  // VERSION or INVALID (the daemon or the cluster is too old), or an error of the connection.
+  // or an error of the connection.
   int revoke(const operations::Revoke& grant);
 
   int recover(const operations::Recover& step);

@@ -185,8 +185,6 @@ int Client::error_of(Failure failure) const {
       return LOCK_ERROR_NOT_JOINED;
     case Failure::not_permitted:
       return LOCK_ERROR_PERMISSION;
-    case Failure::too_old:
-      return LOCK_ERROR_VERSION;
     case Failure::disabled:
       break;
   }

@@ -28,7 +28,7 @@ bool answered_at_once(LockFlags flags) {
 template <typename Asked>
 int Client::refused(CallError error, const Asked& request) {
   if (error == CallError::invalid) advice_ = why_invalid(request);
-  if (error == CallError::limit) advice_ = why_full(machine_.locks_max());
+  if (error == CallError::limit) advice_ = why_full();
   return error_of(error);
 }
 
@@ -264,7 +264,7 @@ int Client::end_own_holds(const lock_grant& grant) {
 
 int Client::refused(CallError error, RequestId acquire, const LockConversion& conversion) {
   if (error == CallError::invalid) advice_ = why_invalid(*machine_.grant(acquire), conversion);
-  if (error == CallError::limit) advice_ = why_full(machine_.locks_max());
+  if (error == CallError::limit) advice_ = why_full();
   return error_of(error);
 }
 

@@ -57,9 +57,6 @@ class HolderQueries {
 
  private:
   Duration lease_left() const {
-    const auto node = status();
-    if (!node) return {};
-    if (is_before(*node, Since::meters)) return node->primary ? node->lease : Duration{};
     const auto meters = query<protocol::Meters>(protocol::MetersQuery{});
     return meters ? meters->lease_left : Duration{};
   }

@@ -1,4 +1,4 @@
-// Fetches the locks of one resource, with their ranges, from a daemon of any version.
+// Fetches the locks of one resource, with their ranges.
 #pragma once
 
 #include <liblock/lock.h>
@@ -12,8 +12,6 @@ namespace liblock {
 
 // Passes each page to `visit`, until that returns something other than 0. Returns that value, or an
 // enum lock_error. If `holders` gives the number of holders, only their first page is fetched.
-//
-// A daemon without feature::keyed_pages pages by count, so the listing can miss a lock.
 int visit_lock_pages(lock_client* client, protocol::LocksQuery question,
                      const std::function<int(protocol::LocksPage&)>& visit,
                      std::uint32_t holders = 0);

@@ -13,7 +13,7 @@ namespace {
 
 using liblock::protocol::Names;
 
-// Names the nodes that the client has been told last. An older daemon knows no names.
+// Names the nodes that the client has been told last.
 int ask_names(lock_client* client) {
   client->names = {};
   const liblock::protocol::NamesQuery question;
@@ -28,7 +28,7 @@ int ask_names(lock_client* client) {
       if (is_it) client->cluster_names[i] = liblock::bytes_of(one.name);
     }
   }
-  return error == LOCK_ERROR_VERSION ? 0 : error;
+  return error;
 }
 
 }  // namespace
@@ -39,8 +39,6 @@ int lock_cluster(lock_client* client, lock_cluster_info* info) {
   using namespace liblock::protocol;
   return liblock::guarded(client, [&] {
     if (info == nullptr) return int{LOCK_ERROR_INVALID};
-    if (const int error = liblock::check_daemon(client, liblock::Since::members); error != 0)
-      return error;
     return liblock::ask<ClusterView>(client, ClusterQuery{}, [&](const ClusterView& view) {
       client->cluster = view;
       client->cluster_nodes.clear();
@@ -97,8 +95,6 @@ int lock_change_members(lock_client* client, const lock_member_wish* wish,
     question.only_try = wish->only_try != 0;
     if (std::max(question.address.size(), question.second_address.size()) > kTextBytesMax)
       return int{LOCK_ERROR_INVALID};
-    if (const int error = liblock::check_daemon(client, liblock::Since::members); error != 0)
-      return error;
     return liblock::ask<ChangeAnswer>(client, question, [&](const ChangeAnswer& told) {
       client->change = told;
       answer->outcome = static_cast<lock_member_outcome>(told.outcome);

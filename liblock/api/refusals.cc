@@ -69,11 +69,9 @@ std::string why_invalid_count(std::size_t locks) {
          std::to_string(protocol::kPartsMax) + " can be acquired together.";
 }
 
-std::string why_full(std::size_t locks_max) {
+std::string why_full() {
   return "This client has reached its limit of " + std::to_string(kWaitingMax) +
-         " waiting requests or " + std::to_string(locks_max) + " locks." +
-         (locks_max < kLocksMax ? std::string(" To hold more locks, ") + base::kFinishUpdate + "."
-                                : "");
+         " waiting requests or " + std::to_string(kLocksMax) + " locks.";
 }
 
 }  // namespace liblock

@@ -12,6 +12,6 @@ std::string why_invalid(const LockRequest& request);
 std::string why_invalid(const AllRequest& request);
 std::string why_invalid(const Grant& grant, const LockConversion& conversion);
 std::string why_invalid_count(std::size_t locks);
-std::string why_full(std::size_t locks_max);
+std::string why_full();
 
 }  // namespace liblock

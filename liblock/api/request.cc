@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "liblock/api/arguments.h"
-#include "liblock/api/ask.h"
 #include "liblock/api/copy_text.h"
 #include "liblock/api/handle.h"
 #include "liblock/api/owner.h"
@@ -309,9 +308,6 @@ int lock_drop_orphans(lock_client* client, uint32_t node, uint32_t pid) {
 int lock_drop_orphans_in(lock_client* client, const char* lockspace, uint32_t node, uint32_t pid) {
   return guarded(client, [&] {
     if (lockspace == nullptr || *lockspace == 0) return int{LOCK_ERROR_INVALID};
-    if (const int error = liblock::check_daemon(client, liblock::Since::shares); error != 0) {
-      return error;
-    }
     return client->client.drop_orphans(lockspace, base::NodeId{node}, pid, std::nullopt);
   });
 }

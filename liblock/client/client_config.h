@@ -18,7 +18,6 @@ using base::Duration;
 // Limits of one client; the daemon has the same or lower ones of its own.
 constexpr std::size_t kWaitingMax = 65536;    // Requests, and conversions.
 constexpr std::size_t kLocksMax = 4'000'000;  // Granted and waiting. It is the size of the table.
-constexpr std::size_t kLocksAtOldDaemonMax = 65536;  // Without feature::large_sessions.
 constexpr std::size_t kQueriesMax = 16;
 constexpr std::size_t kJoinsMax = 64;
 constexpr std::size_t kOperationsMax = 64;         // Unanswered, on lockspaces and orphans.
@@ -48,9 +47,6 @@ struct ClientConfig {
 
   // If set, the locks are lost when the program makes no call for this long.
   std::optional<Duration> silence_max;
-
-  // The newest protocol version that the client uses. Tests lower it to act as an older library.
-  base::ProtocolVersion version = base::kNewestProtocolVersion;
 
   // Request numbers start after this one. Only tests change it.
   base::RequestId last_request{};

@@ -8,6 +8,7 @@
 #include "base/fixed_phrases.h"
 #include "base/mutant.h"
 #include "base/slew.h"
+#include "liblock/protocol/old_daemon.h"
 
 namespace liblock {
 namespace {
@@ -154,37 +155,13 @@ void ClientMachine::flush() {
   session_.send_loss_report(!has_unreleased_loss());
   const bool may_send = ready() && !session_.in_margin();
   while (const auto outgoing = may_send ? common_.requests.send_next() : std::nullopt) {
-    const base::Feature* needed = base::feature_of(*outgoing->command);
-    if (needed != nullptr && !connection_.knows(*needed)) {
-      refuse_as_too_new(outgoing->id, *outgoing->command, *needed);
-      continue;
-    }
     const protocol::AskedHeader header{outgoing->id, outgoing->acknowledged, common_.now};
-    protocol::Request message = std::visit(
-        [&](const auto& command) { return message_of(header, command); }, *outgoing->command);
-    auto* release = std::get_if<protocol::Release>(&message);
-    if (release != nullptr && !connection_.knows(base::feature::retention))
-      release->flags &= ~base::lock_flag::lost;
-    if (release != nullptr && !connection_.knows(base::feature::whole_failures))
-      release->flags &= ~base::lock_flag::of_whole_failures;
-    connection_.send(message);
+    connection_.send(std::visit([&](const auto& command) { return message_of(header, command); },
+                                *outgoing->command));
   }
   if (common_.requests.releases_lost_lock() && !common_.requests.all_sent())
     session_.report_delayed_release();
   session_.keep_alive();
-}
-
-void ClientMachine::refuse_as_too_new(RequestId id, const Command& command,
-                                      const base::Feature& needed) {
-  const std::string advice =
-      "The local lockd does not support " + std::string(needed.name) + ": install a newer version.";
-  if (const auto reported = awaits_done(command)) {
-    common_.done(id, *reported, Failure::too_old, advice);
-  } else if (std::holds_alternative<ConvertCommand>(command)) {
-    conversions_.fail(id, Failure::too_old, 0, advice);
-  } else {
-    locks_.fail(id, Failure::too_old, advice);
-  }
 }
 
 // ---- What the daemon says ----
@@ -212,23 +189,11 @@ void ClientMachine::on(const Message& message) {
   }
 }
 
+// The lease of a refused daemon is not taken, so locks that are held end at their last deadline.
 void ClientMachine::on(const protocol::Welcome& welcome) {
+  if (const auto refused = protocol::refusal_of_old_daemon(welcome.version)) return on(*refused);
   session_.on(welcome);
-  if (open() && !connection_.knows(base::feature::client_margin)) settle_lease_of_old_daemon();
   if (open()) unconfirmed_.ask();
-}
-
-// The margin is the last thing that an older daemon says about its lease.
-void ClientMachine::on(const protocol::Margin& margin) {
-  session_.on(margin);
-  if (!connection_.knows(base::feature::session_leases)) settle_lease_of_old_daemon();
-}
-
-void ClientMachine::settle_lease_of_old_daemon() {
-  if (!connection_.state().awaits_lease || session_.accept_node_lease()) return;
-  disable(protocol::Refusal::version,
-          "the local lockd is too old to grant a lease that is longer than its lease_ms; update "
-          "lockd on all nodes and raise lease_max_ms in lockd.toml, or ask for no lease");
 }
 
 void ClientMachine::on(const protocol::Revoked& revoked) {
@@ -442,7 +407,7 @@ void ClientMachine::close(Instant now) {
   const bool tell = open() && session_.id();
   const bool lost = (has_unreleased_loss() || common_.requests.has_unsent_abort()) &&
                     !MUTANT("client_close_hides_loss");
-  if (tell) connection_.send(protocol::Close{lost && connection_.knows(base::feature::retention)});
+  if (tell) connection_.send(protocol::Close{lost});
   common_.closing = true;
   grants_.clear();
   common_.notes.end_session();

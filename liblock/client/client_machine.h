@@ -152,7 +152,6 @@ class ClientMachine {
   const Grant* grant(RequestId acquire) const { return grants_.find(acquire); }
 
   std::size_t held() const { return grants_.size(); }
-  std::size_t locks_max() const { return session_.locks_max(); }
 
   // For how long all that is held is certainly held; none if nothing is.
   std::optional<Duration> held_for(Instant now) const;
@@ -313,7 +312,6 @@ class ClientMachine {
   // lost while we slept.
   void begin(Instant now);
   void flush();
-  void refuse_as_too_new(RequestId id, const Command& command, const base::Feature& needed);
   bool has_unreleased_loss() const;
 
   template <typename What>
@@ -334,9 +332,7 @@ class ClientMachine {
   void on(const protocol::Refused& refused);
   void on(const protocol::Reply& reply);
   void on(const protocol::Lost& lost);
-  void on(const protocol::Margin& margin);
   void on(const protocol::Revoked& revoked);
-  void settle_lease_of_old_daemon();
 
   void tell_jeopardy();
   void lose_session();

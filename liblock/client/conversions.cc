@@ -34,7 +34,7 @@ base::Result<RequestId, CallError> Conversions::convert(RequestId acquire,
     return base::error(CallError::limit);
   }
   if ((conversion.flags & base::lock_flag::persistent) != 0) common_.notes.on_persistent_request();
-  // A range that does not change is left out, so that older daemons accept the conversion.
+  // A range that does not change is left out, which keeps the message short.
   const auto range = conversion.range == grant.range() ? std::nullopt : conversion.range;
   const RequestId id = common_.requests.add(ConvertCommand{
       {acquire, conversion.mode, conversion.flags, conversion.patience, conversion.value, range}});

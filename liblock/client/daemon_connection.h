@@ -26,10 +26,10 @@ class DaemonConnection {
     bool welcomed = false;
     bool primary = false;
     bool awaits_lease = false;  // No request is sent until the daemon has granted the lease.
-    std::uint16_t version = protocol::kVersion;  // From the Welcome.
-    std::optional<Instant> keepalive;            // The one that has not been answered.
-    bool acknowledged = false;                   // By a keep-alive.
-    bool mute = false;  // Input is ignored and nothing is sent until it closes.
+    base::ProtocolVersion version = 0;  // From the Welcome.
+    std::optional<Instant> keepalive;   // The one that has not been answered.
+    bool acknowledged = false;          // By a keep-alive.
+    bool mute = false;                  // Input is ignored and nothing is sent until it closes.
   };
 
   explicit DaemonConnection(Common& common)

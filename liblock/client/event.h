@@ -77,7 +77,6 @@ enum class Failure : std::uint8_t {
   different,   // The barrier is there, created otherwise.
   not_member,  // Of the lockspace whose members the barrier is for.
   not_permitted,
-  too_old,   // The daemon does not know this kind of request.
   disabled,  // The daemon refuses us for good: see Disabled.
 };
 

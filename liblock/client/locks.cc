@@ -86,7 +86,7 @@ base::Result<RequestId, CallError> Locks::acquire(AllRequest request) {
 bool Locks::full(std::size_t more) const {
   const std::size_t waiting = common_.requests.acquires() + common_.requests.conversions();
   return waiting + more > kWaitingMax ||
-         grants_.size() + common_.requests.acquires() + more > session_.locks_max();
+         grants_.size() + common_.requests.acquires() + more > kLocksMax;
 }
 
 base::Result<RequestId, CallError> Locks::release(RequestId acquire, LockFlags flags,

@@ -85,60 +85,13 @@ bool can_be_asked(const protocol::Watch& watch) {
          fits(watch.resource, protocol::kResourceBytesMax);
 }
 
-// The feature that a daemon must know, because it would hang up on the question otherwise. Null if
-// every daemon can answer.
-const base::Feature* feature_of(const protocol::Request& question) {
-  const auto* wish = std::get_if<protocol::ChangeMember>(&question);
-  if (std::holds_alternative<protocol::RulesQuery>(question) || (wish && wish->grown())) {
-    return &base::feature::access_rules;
-  }
-  if (std::holds_alternative<protocol::NamesQuery>(question) ||
-      std::holds_alternative<protocol::NameMember>(question)) {
-    return &base::feature::node_names;
-  }
-  if (std::holds_alternative<protocol::EvsProcessesQuery>(question)) {
-    return &base::feature::process_groups;
-  }
-  if (std::holds_alternative<protocol::HealthQuery>(question)) return &base::feature::link_health;
-  if (std::holds_alternative<protocol::ChangeBan>(question) ||
-      std::holds_alternative<protocol::BansQuery>(question)) {
-    return &base::feature::agent_bans;
-  }
-  if (std::holds_alternative<protocol::AdminCall>(question)) return &base::feature::tunnels;
-  if (std::holds_alternative<protocol::RaiseTokens>(question)) return &base::feature::clock_tokens;
-  if (std::holds_alternative<protocol::LeasesQuery>(question))
-    return &base::feature::session_leases;
-  if (std::holds_alternative<protocol::AgesQuery>(question)) return &base::feature::lock_monitoring;
-  if (std::holds_alternative<protocol::CorosyncCall>(question)) return &base::feature::vote_quorum;
-  const auto* mark = std::get_if<protocol::SetRetention>(&question);
-  const auto* restore = std::get_if<protocol::RestoreSettings>(&question);
-  if ((mark != nullptr && mark->grown()) || (restore != nullptr && restore->grown()))
-    return &base::feature::whole_failures;
-  if (std::holds_alternative<protocol::SetRetention>(question) ||
-      std::holds_alternative<protocol::RetentionQuery>(question) ||
-      std::holds_alternative<protocol::RetainedLocksQuery>(question)) {
-    return &base::feature::retention;
-  }
-  if (std::holds_alternative<protocol::RestoreSettings>(question))
-    return &base::feature::atomic_restore;
-  if (std::holds_alternative<protocol::RangesQuery>(question)) return &base::feature::ranges;
-  if (std::holds_alternative<protocol::WaitTimesQuery>(question) ||
-      std::holds_alternative<protocol::EndColdStart>(question) ||
-      std::holds_alternative<protocol::EndSessionWait>(question)) {
-    return &base::feature::wait_times;
-  }
-  if (std::holds_alternative<protocol::OldClientsQuery>(question))
-    return &base::feature::old_clients;
-  if (std::holds_alternative<protocol::CopiesQuery>(question) ||
-      std::holds_alternative<protocol::GiveUpCopies>(question)) {
-    return &base::feature::group_grants;
-  }
-  if (std::holds_alternative<protocol::CallersQuery>(question) ||
-      std::holds_alternative<protocol::ChangeCallers>(question)) {
-    return &base::feature::cluster_callers;
-  }
-  if (std::holds_alternative<protocol::LocksQuery>(question)) return &base::feature::keyed_pages;
-  return nullptr;
+// This client always asks for the detailed form of these answers.
+void ask_for_details(protocol::Request& question) {
+  if (auto* show = std::get_if<protocol::Show>(&question)) show->detailed = true;
+  if (auto* processes = std::get_if<protocol::EvsProcessesQuery>(&question))
+    processes->detailed = true;
+  if (auto* retention = std::get_if<protocol::RetentionQuery>(&question))
+    retention->detailed = true;
 }
 
 }  // namespace
@@ -159,6 +112,7 @@ base::Result<std::uint32_t, CallError> Questions::ask(protocol::Request question
         if constexpr (requires { one.query = id; }) one.query = id;
       },
       question);
+  ask_for_details(question);
   asked_.emplace(id, Question{std::move(question)});
   common_.to_send = true;
   return id;
@@ -184,30 +138,8 @@ void Questions::on_news(std::uint32_t query, protocol::Response news) {
 }
 
 void Questions::send_all() {
-  for (auto at = asked_.begin(); at != asked_.end();) {
-    auto& [id, question] = *at++;
-    if (std::exchange(question.sent, true)) continue;
-    if (auto* show = std::get_if<protocol::Show>(&question.what)) {
-      show->detailed = connection_.knows(base::feature::access_rules);
-    }
-    if (auto* processes = std::get_if<protocol::EvsProcessesQuery>(&question.what)) {
-      processes->detailed = connection_.knows(base::feature::group_members);
-    }
-    if (auto* retention = std::get_if<protocol::RetentionQuery>(&question.what)) {
-      retention->detailed = connection_.knows(base::feature::whole_failures);
-    }
-    if (!connection_.knows(base::feature::ranges)) {
-      if (auto* list = std::get_if<protocol::List>(&question.what)) list->detailed = false;
-      if (auto* watch = std::get_if<protocol::Watch>(&question.what)) watch->detailed = false;
-    }
-    const base::Feature* needed = feature_of(question.what);
-    if (needed == nullptr || connection_.knows(*needed)) {
-      connection_.send(question.what);
-    } else {
-      on_answer(id, protocol::Refused{protocol::Refusal::version,
-                                      "The local lockd does not support " +
-                                          std::string(needed->name) + ": update it."});
-    }
+  for (auto& [id, question] : asked_) {
+    if (!std::exchange(question.sent, true)) connection_.send(question.what);
   }
 }
 

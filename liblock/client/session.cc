@@ -50,26 +50,20 @@ void Session::on(const protocol::Welcome& welcome) {
   if (!take_note(welcome.note)) return;
   state.welcomed = true;
   state.primary = welcome.primary;
-  state.version = std::min(welcome.version, common_.config.version);
+  state.version = welcome.version;
   connection_.reset_pause();
   if (!query_only) {
     id_ = welcome.session;
     secret_ = welcome.secret;
     generation_ = welcome.generation;
-    locks_max_ =
-        connection_.knows(base::feature::large_sessions) ? kLocksMax : kLocksAtOldDaemonMax;
     // Capabilities without an earlier report means that nothing is lost.
     if (!unreported_loss_) unreported_loss_ = unreleased_loss_;
     send_loss_report(false);
-    if (state.pid != 0 && connection_.knows(base::feature::process_ids))
-      connection_.send(protocol::ProcessId{state.pid});
-    if (connection_.knows(base::feature::client_margin)) {
-      const ClientConfig& config = common_.config;
-      const bool knows_leases = connection_.knows(base::feature::session_leases);
-      connection_.send(protocol::Capabilities{common_.requests.last(), config.under_rights,
-                                              config.borrows, knows_leases, config.lease});
-    }
-    state.awaits_lease = common_.config.lease.length > Duration::zero();
+    if (state.pid != 0) connection_.send(protocol::ProcessId{state.pid});
+    const ClientConfig& config = common_.config;
+    connection_.send(protocol::Capabilities{common_.requests.last(), config.under_rights,
+                                            config.borrows, true, config.lease});
+    state.awaits_lease = config.lease.length > Duration::zero();
   }
   common_.tell(Opened{welcome.resumed});
 }
@@ -80,14 +74,6 @@ void Session::on(const protocol::LeaseGranted& granted) {
   connection_.state().awaits_lease = false;
   granted_lease_ = granted.lease;
   extension_ = granted.extension;
-}
-
-bool Session::accept_node_lease() {
-  const protocol::WantedLease& wanted = common_.config.lease;
-  granted_lease_ = lease_ + margin_;
-  extension_ = Duration::zero();
-  connection_.state().awaits_lease = false;
-  return wanted.or_less || wanted.length <= granted_lease_ || MUTANT("old_daemon_shortens_lease");
 }
 
 void Session::report_loss(const std::vector<RequestId>& locks) {
@@ -101,13 +87,12 @@ void Session::report_loss(const std::vector<RequestId>& locks) {
 }
 
 void Session::send_loss_report(bool all_released) {
-  const bool is_understood = connection_.knows(base::feature::lock_monitoring);
   if (unreported_loss_) {
-    if (is_understood) connection_.send(*unreported_loss_);
+    connection_.send(*unreported_loss_);
     unreleased_loss_ = std::exchange(unreported_loss_, std::nullopt);
   }
   if (unreleased_loss_ && all_released) {
-    if (is_understood) connection_.send(protocol::LocksLost{});
+    connection_.send(protocol::LocksLost{});
     unreleased_loss_.reset();
   }
 }

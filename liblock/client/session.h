@@ -28,15 +28,8 @@ class Session {
   void on(const protocol::Margin& told) { margin_ = std::max(margin_, told.margin); }
   void on(const protocol::LeaseGranted& granted);
 
-  // A daemon without feature::session_leases has only its own lease. Returns false if the program
-  // needs a longer one.
-  bool accept_node_lease();
-
   // The lease that the daemon has granted, or zero if the program has not asked for one.
   Duration granted_lease() const { return granted_lease_; }
-
-  // The number of locks that the last daemon allows a session at most.
-  std::size_t locks_max() const { return locks_max_; }
 
   // Tells the daemon that these locks are lost, now and after each reconnect. The daemon then does
   // not take the end of the connection for a harmless exit, until an empty report says that all of
@@ -93,7 +86,6 @@ class Session {
   Duration extension_{0};  // By how much the granted lease exceeds the node's.
   std::optional<protocol::LocksLost> unreported_loss_;
   std::optional<protocol::LocksLost> unreleased_loss_;  // The last report, until it is withdrawn.
-  std::size_t locks_max_ = kLocksMax;
   int quick_keepalives_ = 0;  // So many more are sent at the short interval.
   Duration keepalive_at_{0};  // On the boot clock.
   Deadline deadline_;

@@ -16,9 +16,7 @@ void UnconfirmedLocks::on_disconnected() {
 }
 
 void UnconfirmedLocks::ask() {
-  if (!connection_.knows(base::feature::cached_locks) || MUTANT("cached_lock_never_confirmed")) {
-    return;
-  }
+  if (MUTANT("cached_lock_never_confirmed")) return;
   for (const auto& [acquire, deadline] : deadlines_) {
     connection_.send(protocol::ConfirmHold{acquire});
   }

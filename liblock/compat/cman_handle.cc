@@ -15,6 +15,7 @@
 
 #include "base/os/clocks.h"
 #include "liblock/api/quiet_thread.h"
+#include "liblock/api/version_error.h"
 #include "liblock/compat/libcman.h"
 
 namespace compat {
@@ -108,6 +109,7 @@ std::unique_ptr<CmanHandle> CmanHandle::open() {
   options.no_thread = 1;  // The handle has one.
   lock_client* client = nullptr;
   int error = lock_connect(&options, &client);
+  if (error == LOCK_ERROR_VERSION) liblock::report_version_error(&lock_advice);
   if (error != 0) {
     errno = errno_of(error);
     return nullptr;
@@ -340,8 +342,7 @@ void CmanHandle::on_end(lock_client*, std::uint64_t arrival, int error,
   }
 }
 
-// A session outlives its lockd. In a cluster of format 3 or later so does the node's membership;
-// before, the node joins again.
+// The node joins again if it has lost its membership while the session has lived on.
 void CmanHandle::join_if_not(lock_client* client, const Nodes& members) {
   lock_status_info status{};
   status.size = sizeof status;

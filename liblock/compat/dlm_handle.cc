@@ -18,6 +18,7 @@
 
 #include "base/os/clocks.h"
 #include "liblock/api/quiet_thread.h"
+#include "liblock/api/version_error.h"
 #include "liblock/compat/dlm_status.h"
 
 namespace compat {
@@ -143,6 +144,7 @@ int connect_to_daemon(bool query_only, lock_client** client) {
   options.no_thread = 1;  // The handle has one.
   for (;;) {
     const int error = lock_connect(&options, client);
+    if (error == LOCK_ERROR_VERSION) liblock::report_version_error(&lock_advice);
     // A lockspace is joined when there is a quorum, however long that takes.
     if (query_only || (error != LOCK_ERROR_NOT_QUORATE && error != LOCK_ERROR_DAEMON_GONE)) {
       return error;
@@ -365,9 +367,7 @@ int Handle::purge(int node, int pid) {
   const auto of_node = static_cast<std::uint32_t>(node);
   const auto of_process = static_cast<std::uint32_t>(pid);
   if (node != 0 && of_node != status.node) {
-    int error = lock_drop_orphans_in(client_, name_.c_str(), of_node, of_process);
-    // An older daemon drops those of all lockspaces, or none.
-    if (error == LOCK_ERROR_VERSION) error = lock_drop_orphans(client_, of_node, of_process);
+    const int error = lock_drop_orphans_in(client_, name_.c_str(), of_node, of_process);
     return error == 0 ? 0 : errno_of(error);
   }
   if (pid != getpid()) return purge_orphans(client_, name_.c_str(), status.node, of_process);

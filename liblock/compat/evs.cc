@@ -18,6 +18,8 @@
 #include <string>
 #include <vector>
 
+#include "liblock/api/version_error.h"
+
 namespace {
 
 constexpr std::size_t kGroupsPerCallMax = 50;
@@ -211,6 +213,7 @@ cs_error_t evs_initialize(evs_handle_t* handle, evs_callbacks_t* callbacks) {
     options.configuration = &on_configuration;
     options.arg = instance.get();
     const int error = lock_evs_open(&options, &instance->evs);
+    if (error == LOCK_ERROR_VERSION) liblock::report_version_error(&lock_evs_advice);
     if (error == LOCK_ERROR_NO_DAEMON || error == LOCK_ERROR_DAEMON_GONE) return CS_ERR_TRY_AGAIN;
     if (error != 0) return error_of(error);
     lock_evs_configuration first{};

@@ -137,7 +137,6 @@ cs_error_t Cmap::follow_changes() {
   using Action = protocol::CorosyncAction;
   Lock lock(mutex_);
   if (!reported_.empty()) return CS_OK;
-  if (!knows(base::feature::vote_quorum)) return CS_ERR_NOT_SUPPORTED;
   const protocol::CorosyncCall call{
       0, has_statistics_ ? Action::follow_statistics : Action::follow_keys};
   if (const cs_error_t error = wait_for(lock, machine_.question(call)); error != CS_OK)

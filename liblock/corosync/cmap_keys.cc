@@ -94,7 +94,6 @@ Keys configuration_keys(const ClusterFacts& facts) {
   keys["totem.cluster_name"] = string_value(cluster.substr(0, cluster.rfind(' ')));
   keys["totem.version"] = uint32_value(2);
   keys["totem.config_version"] = uint64_value(facts.info.settings.config_version);
-  if (facts.info.token_timeout == base::Duration::zero()) return keys;  // The daemon is too old.
   for (const std::string prefix : {"totem.", "runtime.config.totem."}) {
     keys[prefix + "token"] = duration_value<milliseconds>(facts.info.token_timeout);
     keys[prefix + "consensus"] = duration_value<milliseconds>(facts.info.consensus_timeout);

@@ -11,6 +11,7 @@
 
 #include "liblock/api/clocks.h"
 #include "liblock/api/defaults.h"
+#include "liblock/api/version_error.h"
 
 namespace corosync {
 namespace {
@@ -70,7 +71,10 @@ cs_error_t Handle::open() {
   const base::Duration until = liblock::read_clocks().boot + kPatience;
   for (;;) {
     read();
-    if (machine_.end()) return error_of_end();
+    if (const std::optional<liblock::EvsEnd>& end = machine_.end()) {
+      if (error_of_end() == CS_ERR_VERSION) liblock::report_version_error(end->advice.c_str());
+      return error_of_end();
+    }
     if (machine_.open() && (!has_groups_ || ring_.ring.sequence > 0)) return CS_OK;
     const base::Duration left = until - liblock::read_clocks().boot;
     if (left <= base::Duration::zero()) return CS_ERR_TRY_AGAIN;
@@ -98,7 +102,6 @@ bool Handle::is_connected() const {
 
 cs_error_t Handle::follow() {
   Lock lock(mutex_);
-  if (!knows(base::feature::vote_quorum)) return wait_for(lock, machine_.follow());
   const protocol::CorosyncCall call{0, protocol::CorosyncAction::follow_votes};
   return wait_for(lock, machine_.question(call));
 }
@@ -125,8 +128,6 @@ cs_error_t Handle::error_of(liblock::EvsError error) const {
       return CS_ERR_NOT_EXIST;
     case liblock::EvsError::try_again:
       return CS_ERR_TRY_AGAIN;
-    case liblock::EvsError::too_old:
-      return CS_ERR_VERSION;
     case liblock::EvsError::ended:
       break;
   }
@@ -232,9 +233,6 @@ void Handle::take_events() {
     } else if (configuration != nullptr) {
       departed_ = configuration->left;
     }
-    // An older daemon knows only the strict majority.
-    if (const auto* strict = std::get_if<protocol::EvsQuorum>(&event))
-      event = protocol::VoteState{strict->ring, strict->quorate};
     if (const auto* votes = std::get_if<protocol::VoteState>(&event)) {
       // A witness that has just been removed is still in the ring, or is reported as leaving it.
       std::erase_if(witnesses_, [this](base::NodeId node) {

@@ -160,7 +160,6 @@ class Handle {
   std::vector<std::uint32_t> without_witnesses(std::vector<std::uint32_t> nodes);
 
   // The version of the daemon does not change after open(), so this needs no mutex.
-  bool knows(const base::Feature& feature) const { return machine_.knows(feature); }
 
   bool is_finalized() const { return finalized_; }
 

@@ -40,9 +40,7 @@ class NodesHandle : public Handle {
     if (!cluster) return base::error(cluster.error());
     const auto names = ask<protocol::Names>(protocol::NamesQuery{});
     if (!names) return base::error(names.error());
-    const auto health = knows(base::feature::link_health)
-                            ? ask<protocol::Health>(protocol::HealthQuery{})
-                            : protocol::Health{};
+    const auto health = ask<protocol::Health>(protocol::HealthQuery{});
     if (!health) return base::error(health.error());
     std::vector<Node> all;
     for (const protocol::Member& member : members->members) {
@@ -88,20 +86,11 @@ class NodesHandle : public Handle {
     return ask<protocol::Status>(protocol::StatusQuery{});
   }
 
-  // For an older daemon, only the votes are known, and the quorum is a strict majority.
   base::Result<protocol::CorosyncInfo, cs_error_t> info() {
-    if (knows(base::feature::vote_quorum))
-      return ask<protocol::CorosyncInfo>(protocol::CorosyncCall{});
-    return status().transform([](const protocol::Status& now) {
-      protocol::CorosyncInfo old;
-      old.votes = {now.ring,  now.primary, false, false, now.votes_configured,
-                   now.votes, now.quorum};
-      return old;
-    });
+    return ask<protocol::CorosyncInfo>(protocol::CorosyncCall{});
   }
 
   cs_error_t change_quorum(const protocol::CorosyncCall& call) {
-    if (!knows(base::feature::vote_quorum)) return CS_ERR_NOT_SUPPORTED;
     const auto answer = ask<protocol::NodeAnswer>(call);
     if (!answer) return answer.error();
     const bool is_too_old = answer->outcome == protocol::NodeOutcome::too_old;

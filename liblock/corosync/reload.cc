@@ -37,10 +37,6 @@ cs_error_t run_reload(const std::string& folder) {
 cs_error_t reload_configuration(NodesHandle& handle) {
   const auto info = handle.info();
   if (!info) return info.error();
-  if (info->token_timeout == base::Duration::zero()) {
-    std::fputs("ringlock: the running lockd is too old to reload; restart this node\n", stderr);
-    return CS_ERR_NOT_SUPPORTED;
-  }
   // The machine's corosync.conf cannot be meant for a daemon that runs from another folder.
   struct stat link {};
   const std::string path = info->folder + protocol::kCorosyncLink;

@@ -33,14 +33,7 @@ class RingHandle : public NodesHandle {
 
   base::Result<bool, cs_error_t> is_quorate() {
     expedite_next_dispatch();  // The callbacks must not lag behind this answer.
-    if (knows(base::feature::vote_quorum))
-      return info().transform([](const auto& now) { return now.votes.quorate; });
-    Lock lock(mutex_);
-    // The reply follows all earlier events, including the first report.
-    cs_error_t error = wait_for(lock, machine_.echo());
-    if (error == CS_OK) error = wait(lock, [&] { return quorum_.has_value(); });
-    if (error != CS_OK) return base::error(error);
-    return quorum_->quorate;
+    return info().transform([](const auto& now) { return now.votes.quorate; });
   }
 
   cs_error_t track(unsigned flags) {

@@ -50,8 +50,8 @@ const char* advice_of_denial(protocol::EvsDenial denial) {
     case protocol::EvsDenial::leaving:
       return "this instance is still leaving the group; wait for its final view";
     case protocol::EvsDenial::pid_in_use:
-      return "another member on this node has the same process id, which needs cluster format 12 "
-             "and is never possible with libcpg; upgrade all nodes, or use another process";
+      return "a libcpg program on this node is in the group with the same process id; use another "
+             "process or group";
     case protocol::EvsDenial::not_there:
       return "this instance is not in the group; enter it first";
     case protocol::EvsDenial::too_many:
@@ -59,7 +59,7 @@ const char* advice_of_denial(protocol::EvsDenial denial) {
     case protocol::EvsDenial::too_old:
       break;
   }
-  return "a daemon in the cluster is too old for membership views; upgrade all nodes";
+  return kNoGroupsYet;
 }
 
 }  // namespace
@@ -159,8 +159,6 @@ int EvsInstance::error_of(EvsError error) const {
       return LOCK_ERROR_NOT_JOINED;
     case EvsError::try_again:
       return LOCK_ERROR_TRY_AGAIN;
-    case EvsError::too_old:
-      return LOCK_ERROR_VERSION;
     case EvsError::ended:
       break;
   }

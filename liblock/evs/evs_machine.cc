@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "liblock/protocol/old_daemon.h"
 
 namespace liblock {
 namespace {
@@ -154,16 +155,22 @@ void EvsMachine::keep_group_event(GroupEvent&& event) {
   if (kept_bytes_ > kKeptBytesMax) finish({EvsEnd::Why::not_dispatched, {}, {}});
 }
 
+bool EvsMachine::accepts_daemon(base::ProtocolVersion version) {
+  version_ = version;
+  auto refused = protocol::refusal_of_old_daemon(version);
+  if (refused) on(std::move(*refused));
+  return !refused;
+}
+
 void EvsMachine::on(protocol::EvsWelcome&& welcome) {
+  if (!accepts_daemon(welcome.version)) return;
   self_ = welcome.self;
   window_ = welcome.window;
-  version_ = welcome.version;
 }
 
 void EvsMachine::on(protocol::Welcome&& welcome) {
   if (kind_ != protocol::HelloKind::query) return finish({EvsEnd::Why::not_understood, {}, {}});
-  self_ = base::Processor{welcome.node, {}};
-  version_ = welcome.version;
+  if (accepts_daemon(welcome.version)) self_ = base::Processor{welcome.node, {}};
 }
 
 void EvsMachine::on(protocol::EvsDone&& done) {
@@ -201,20 +208,16 @@ void EvsMachine::on(protocol::EvsConfiguration&& configuration) {
 
 // An instance's first view of a group is the one in which it enters.
 void EvsMachine::identify(protocol::EvsView& view) {
-  const auto number_of = [&](const protocol::EvsProcess& process) -> std::uint64_t {
-    return view.detailed ? process.number : process.pid;
-  };
   if (!own_numbers_.contains(view.group)) {
     const auto entry = std::ranges::find_if(
         pending_entries_, [&](const auto& pending) { return pending.second == view.group; });
     if (entry == pending_entries_.end() || view.joined.empty()) return;
     pending_entries_.erase(entry);
-    own_numbers_[view.group] = number_of(view.joined.front());
+    own_numbers_[view.group] = view.joined.front().number;
   }
   const std::uint64_t own = own_numbers_.at(view.group);
   for (auto* list : {&view.members, &view.left, &view.joined}) {
     for (protocol::EvsProcess& process : *list) {
-      process.number = number_of(process);
       process.is_self = process.node == self() && process.number == own;
     }
   }
@@ -361,37 +364,28 @@ base::Result<std::uint32_t, EvsError> EvsMachine::leave(std::span<const base::Gr
 
 // ---- Process groups ----
 
-template <typename Wish>
-base::Result<std::uint32_t, EvsError> EvsMachine::ask(Wish wish) {
-  if (end_) return base::error(EvsError::ended);
-  if (!knows(base::feature::process_groups)) return base::error(EvsError::too_old);
-  wish.query = ++asked_;
-  say(std::move(wish));
-  return asked_;
-}
-
 base::Result<std::uint32_t, EvsError> EvsMachine::enter(protocol::EvsEnter wish) {
   if (wish.name.size() > protocol::kProcessNameBytesMax ||
       wish.title.size() > protocol::kGroupTitleBytesMax) {
     return base::error(EvsError::invalid);
   }
-  return ask(std::move(wish));
+  return question(std::move(wish));
 }
 
 base::Result<std::uint32_t, EvsError> EvsMachine::enter_as_instance(protocol::EvsEnter wish) {
   const base::GroupKey group = wish.group;
-  wish.detailed = knows(base::feature::group_members);
+  wish.detailed = true;
   const auto query = enter(std::move(wish));
   if (query) pending_entries_[*query] = group;
   return query;
 }
 
 base::Result<std::uint32_t, EvsError> EvsMachine::exit(const base::GroupKey& group) {
-  return ask(protocol::EvsExit{0, group});
+  return question(protocol::EvsExit{0, group});
 }
 
 base::Result<std::uint32_t, EvsError> EvsMachine::follow() {
-  return ask(protocol::EvsFollow{});
+  return question(protocol::EvsFollow{});
 }
 
 std::optional<protocol::EvsDenial> EvsMachine::denial(std::uint32_t query) const {

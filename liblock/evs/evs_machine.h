@@ -71,9 +71,13 @@ enum class EvsError : std::uint8_t {
   limit,    // More groups than an instance can join.
   not_joined,
   try_again,  // No room in the window. EvsWritable follows.
-  too_old,    // The daemon knows no process groups.
   ended,      // See end().
 };
+
+// The advice for protocol::EvsDenial::too_old.
+inline constexpr const char* kNoGroupsYet =
+    "this node has no groups yet, because it has not joined a cluster or the cluster format is too "
+    "old; \"lockctl status\" shows what to do";
 
 // Why an instance has ended.
 struct EvsEnd {
@@ -134,9 +138,8 @@ class EvsMachine {
   base::Result<std::uint32_t, EvsError> follow();
   std::optional<protocol::EvsDenial> denial(std::uint32_t query) const;
 
-  // This is like enter(), but other instances may have the same process id if the cluster supports
-  // that; otherwise the denial is `pid_in_use`. With any daemon, the processes in the views then
-  // have `is_self`, and a `number` that is unique within their node and group.
+  // This is like enter(), but other instances may have the same process id, unless they use libcpg;
+  // the denial is then `pid_in_use`. The processes in the views have `is_self` and a `number`.
   base::Result<std::uint32_t, EvsError> enter_as_instance(protocol::EvsEnter wish);
 
   // These are for an instance that has sent GroupEnter.
@@ -227,8 +230,7 @@ class EvsMachine {
   // Half a window is room for the longest message, so whatever was refused fits.
   bool writable() const { return wants_room_ && given_ - taken_ <= window_ / 2; }
 
-  template <typename Wish>
-  base::Result<std::uint32_t, EvsError> ask(Wish wish);
+  bool accepts_daemon(base::ProtocolVersion version);
   void say(const protocol::Request& request);
   bool post(base::Bytes frame);
   template <typename Event, typename... Parts>
@@ -260,7 +262,7 @@ class EvsMachine {
   std::uint32_t answered_ = 0;
   std::optional<protocol::EvsDenied> denied_;  // The last one.
   std::map<std::uint32_t, protocol::Response> answers_;
-  std::uint16_t version_ = 0;  // Of the daemon.
+  base::ProtocolVersion version_ = 0;  // Of the daemon.
   std::uint64_t window_ = 0;
   std::uint64_t given_ = 0;
   std::uint64_t taken_ = 0;

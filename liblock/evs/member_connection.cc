@@ -59,10 +59,7 @@ ConnectionEnd connection_end_of(protocol::EvsDenial denial) {
   using Why = ConnectionEnd::Why;
   switch (denial) {
     case protocol::EvsDenial::too_old:
-      return {Why::too_old,
-              {},
-              "group members need cluster format 12; upgrade all nodes, or wait until a new "
-              "cluster has formed"};
+      return {Why::too_old, {}, kNoGroupsYet};
     case protocol::EvsDenial::too_many:
       return {Why::too_many,
               {},
@@ -77,7 +74,7 @@ ConnectionEnd connection_end_of(protocol::EvsDenial denial) {
 
 }  // namespace
 
-// A daemon that has just started may not know the format yet, and an earlier membership may still
+// A daemon that has just started may not know its cluster yet, and an earlier membership may still
 // count against a limit.
 bool ConnectionEnd::may_retry() const {
   if (why != Why::refused) return why != Why::not_understood && why != Why::pid_in_use;
@@ -119,14 +116,9 @@ void Connection::advance() {
     end_ = connection_end_of(*machine_.end());
     if (end_->why != ConnectionEnd::Why::disconnected) abandon();
   } else if (!enter_query_ && machine_.open()) {
-    if (!machine_.knows(base::feature::group_members))
-      return finish(ConnectionEnd::Why::too_old,
-                    "this daemon is too old for group members; upgrade it");
-    const bool detailed = machine_.knows(base::feature::group_grants);
-    if (detailed) machine_.tell(protocol::ProcessId{config_.pid});
-    enter_query_ = *machine_.question(
-        protocol::GroupEnter{0, config_.group, config_.pid, config_.name, config_.role, detailed,
-                             detailed ? config_.copy.value_or(base::CopyId{}) : base::CopyId{}});
+    machine_.tell(protocol::ProcessId{config_.pid});
+    enter_query_ = *machine_.question(protocol::GroupEnter{
+        0, config_.group, config_.pid, config_.name, config_.role, true, config_.copy});
   }
 }
 

@@ -23,7 +23,7 @@ struct ConnectionConfig {
   std::string name;  // It is truncated to protocol::kProcessNameBytesMax.
   MemberRole role = MemberRole::stateless;
   base::Duration answer_timeout = std::chrono::seconds(5);
-  std::optional<base::CopyId> copy{};  // Without it, the member acts like one of version 0.10.0.
+  base::CopyId copy{};  // Its number is 0 only for a member without a state.
 };
 
 struct ConnectionEnd {
@@ -32,7 +32,7 @@ struct ConnectionEnd {
     silent,  // The daemon or agent hangs.
     refused,
     not_understood,
-    too_old,     // The daemon or the cluster format does not support members.
+    too_old,     // The node has no cluster yet, or its format does not support members.
     too_many,    // The node or the group is full.
     pid_in_use,  // A libcpg program of this node is in the group with the same process id.
   };

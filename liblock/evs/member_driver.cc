@@ -264,7 +264,7 @@ void MemberDriver::Impl::connect(base::Duration time) {
   if (const auto connected = socket.connect()) {
     config.instance = *instance;
     config.role = member.role();
-    ++config.copy->connection;
+    ++config.copy.connection;
     connection.emplace(read_clocks(), config);
   } else if (connected.error() == EAGAIN) {
     reconnect_at = time + std::chrono::milliseconds(20);
@@ -292,7 +292,7 @@ void MemberDriver::Impl::await_input(Lock& lock) {
   lock.lock();
   awaited.reset();
   if (input.trays) connection->attach(std::move(input.trays));
-  if (input.note) notes.take(std::move(input.note), config.copy->number);
+  if (input.note) notes.take(std::move(input.note), config.copy.number);
   if (!input.bytes.empty()) connection->handle_bytes(input.bytes);
   if (input.has_ended) connection->handle_disconnected();
 }
@@ -376,7 +376,7 @@ MemberEvent MemberDriver::Impl::annotate(group::Event event) {
   MemberEvent result;
   if (const auto* message = std::get_if<group::Message>(&event)) {
     result.confirmed = message->safe && !message->transitional && !message->direct && is_quorate &&
-                       (config.copy->number != 0 || message->may_confirm);
+                       (config.copy.number != 0 || message->may_confirm);
   } else if (const auto* view = std::get_if<group::ViewPtr>(&event)) {
     self = (*view)->self;
     is_quorate = (*view)->quorate;
