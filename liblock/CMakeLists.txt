@@ -4,7 +4,6 @@ ringlock_library(liblock_protocol SOURCES protocol/codec.cc protocol/messages.cc
 # State transfer and rejoining for the members of groups. This is pure, and independent of the client protocol.
 ringlock_library(liblock_group MUTABLE
   SOURCES
-    group/choice.cc
     group/claimant.cc
     group/contest.cc
     group/control.cc

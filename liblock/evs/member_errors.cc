@@ -24,6 +24,8 @@ int member_error_code(group::Error error) {
       return LOCK_ERROR_TOO_SLOW;
     case transfer_ended:
       return LOCK_ERROR_CANCELLED;
+    case outdated_group:
+      return LOCK_ERROR_VERSION;
     default:
       return LOCK_ERROR_TRANSFER;
   }

@@ -33,7 +33,7 @@ class Claimant {
   void reset();
 
   const ViewId& key_view() const { return round_.view; }
-  bool daemon_knows_grants() const { return record_.has_value(); }
+  bool has_verdict() const { return record_.has_value(); }
   bool is_record_unknown() const { return record_ == GrantVerdict::Outcome::unknown; }
   bool is_listed() const { return record_ == GrantVerdict::Outcome::listed; }
 

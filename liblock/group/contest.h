@@ -1,4 +1,4 @@
-// Decides which state continues at a view that uses grants (internals/group-grants.md). The result
+// Decides which state continues at a view (internals/group-grants.md). The result
 // depends only on the bids for that view, so a member that has just entered reaches the same one.
 #pragma once
 

@@ -20,21 +20,7 @@ enum class Copy : std::uint8_t {
   current = 3,  // All current copies on one side are equal.
 };
 
-struct Offer {
-  ViewId view;
-  Copy copy = Copy::none;
-  std::uint64_t rank = 0;
-  History history;
-
-  static void fields(auto& io, auto& v) {
-    io("view", v.view);
-    io.word("copy", v.copy, Copy::none, Copy::current);
-    io("rank", v.rank);
-    io("history", v.history);
-  }
-};
-
-// Ends the wait for further offers.
+// Ends the wait for further bids.
 struct Decide {
   ViewId view;
 
@@ -94,7 +80,7 @@ struct Resume {
   static void fields(auto& io, auto& v) { io("view", v.view); }
 };
 
-// ---- Views that use grants (docs/internals/group-grants.md) ----
+// ---- Bids and grants (docs/internals/group-grants.md) ----
 //
 // These name the last key view.
 
@@ -102,7 +88,7 @@ struct Resume {
 using MemberBits = std::string;
 constexpr std::size_t kMemberBitsBytesMax = 512;
 
-// This takes the place of Offer.
+// The sender offers its state, or says that it has none.
 struct Bid {
   ViewId view;
   Copy copy = Copy::none;
@@ -163,9 +149,9 @@ struct Refused {
   static void fields(auto& io, auto& v) { io("view", v.view); }
 };
 
-// The index of the alternative is the first byte on the wire.
-using Control = std::variant<Offer, Decide, Retry, Credit, Chunk, Abort, Resume, Bid, Accept,
-                             Appeal, Granted, Refused>;
+// The first byte on the wire is the index of the alternative plus 1. The value 0 is retired.
+using Control = std::variant<Decide, Retry, Credit, Chunk, Abort, Resume, Bid, Accept, Appeal,
+                             Granted, Refused>;
 
 base::Buffer encode_control(const Control& control);
 std::optional<Control> decode_control(base::Bytes bytes);

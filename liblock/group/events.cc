@@ -37,6 +37,10 @@ const char* describe(Error error) {
              "running, and enter the group again";
     case Error::no_grant:
       return "this member cannot start, because the group may have a state that it lacks";
+    case Error::outdated_group:
+      return "this group cannot protect confirmed writes, because a member's library is older than "
+             "version 0.11.0 or the cluster format is below 13; update that program, or run "
+             "\"lockctl format confirm\", and enter the group again";
     case Error::no_state:
       break;
   }

@@ -25,9 +25,10 @@ enum class Error : std::uint8_t {
   load_failed,
   load_timed_out,
   rank_timed_out,
-  no_answer,  // The members that may have the state did not answer.
-  no_state,   // All members with a complete state have gone.
-  no_grant,   // A newcomer cannot start, because absent copies may have confirmed writes.
+  no_answer,       // The members that may have the state did not answer.
+  no_state,        // All members with a complete state have gone.
+  no_grant,        // A newcomer cannot start, because absent copies may have confirmed writes.
+  outdated_group,  // A member with a state has received a view that does not use grants.
 };
 
 // Says what happened and what to do.

@@ -17,7 +17,8 @@ struct Lineage {
   std::uint64_t gap = 0;
 
   // The state has been in a view without grants since its last grant. It then last had a quorum at
-  // this epoch and view. The epoch is otherwise 0.
+  // this epoch and view. The epoch is otherwise 0. Only a library of version 0.11.0 keeps a state
+  // in such a view, so these values come from its bids.
   std::uint64_t legacy_epoch = 0;
   ViewId legacy_view;
 

@@ -84,6 +84,8 @@ class Member::Impl {
 void Member::Impl::on(base::Duration now, ViewPtr view) {
   if (!is_member(*view, view->self))
     return finish(unreported_loss ? Error::disconnected : Error::left);
+  // The others follow different rules in such a view, and could confirm writes without this copy.
+  if (config.has_state && !view->uses_grants && !is_leaving) return finish(Error::outdated_group);
   self = view->self;
   has_entered = true;
   backoff = kReconnectMin;
@@ -248,7 +250,7 @@ void Member::pop_outgoing() {
 
 std::optional<DaemonRequest> Member::poll_request() {
   Impl& impl = *impl_;
-  if (!impl.self || !impl.claimant.daemon_knows_grants()) return std::nullopt;
+  if (!impl.self || !impl.claimant.has_verdict()) return std::nullopt;
   if (std::exchange(impl.is_status_due, false)) return impl.status;
   return impl.claimant.poll_claim();
 }

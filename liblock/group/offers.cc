@@ -1,4 +1,4 @@
-// How a member offers its state: with a Bid in views that use grants, and otherwise with an Offer.
+// How a member offers its state in a contest.
 #include <algorithm>
 #include <utility>
 
@@ -24,20 +24,8 @@ std::uint64_t table_epoch(std::uint64_t epoch) {
 
 }  // namespace
 
-// The first offer of a side makes its sender the donor, so less suitable members wait longer.
-void Synchroniser::begin_turn(base::Duration now, bool is_alone, std::size_t place) {
-  turn_ = Turn{now, now};
-  if (is_alone || replica_.copy() != Copy::current) return;
-  const int ticks = donor_.has_failed()      ? 4
-                    : donor_.is_saving()     ? 2
-                    : place >= kPromptOffers ? 1
-                                             : 0;
-  turn_->offer_at += ticks * config_.tick();
-  if (!MUTANT("busy_member_donates"))
-    turn_->awaits_poll_until = turn_->offer_at + kBusyTicks * config_.tick();
-}
-
-void Synchroniser::ask_for_rank(std::vector<Peer> side) {
+void Synchroniser::ask_for_rank() {
+  std::vector<Peer> side = roster_.side();
   if (replica_.copy() != Copy::current)
     std::erase_if(side, [&](const Peer& peer) { return peer.id != view_->self; });
   turn_->rank_task = TaskId{++last_task_};
@@ -53,22 +41,17 @@ void Synchroniser::ask_for_rank(std::vector<Peer> side) {
 void Synchroniser::limit_wait(base::Duration now, const View& view) {
   turn_->is_polling_due = false;
   const History& history = replica_.history();
-  const bool has_position =
-      view.uses_grants && replica_.copy() >= Copy::outdated && replica_.lineage().was_granted();
+  const bool has_position = replica_.copy() >= Copy::outdated && replica_.lineage().was_granted();
   if (!has_position && replica_.copy() != Copy::current) return;
   const bool is_primary = view.quorate && !history.is_idle && history.quorate_epoch != 0 &&
                           table_epoch(history.quorate_epoch) + 1 >= table_epoch(view.epoch);
-  // An older daemon cannot pause the senders for this member.
-  const bool is_flooded = held_.bytes() > config_.unread_bytes_max / 2 &&
-                          (has_position || (is_primary && !claimant_.daemon_knows_grants()));
+  const bool is_flooded = has_position && held_.bytes() > config_.unread_bytes_max / 2;
   const bool is_short = has_position || (is_primary && !config_.has_rank);
   if ((is_flooded ||
        now - turn_->since >= (is_short ? config_.short_timeout() : config_.timeout)) &&
       !std::exchange(turn_->has_asked_to_decide, true))
     outbox_.add_control(Decide{view.id});
 }
-
-// ---- With grants ----
 
 // A member that is fetching a state leaves the answer to its donor.
 void Synchroniser::bid(base::Duration now, const Contest& contest) {
@@ -109,17 +92,26 @@ void Synchroniser::bid(base::Duration now, const Contest& contest) {
   outbox_.add_control(bid);
 }
 
+// The first bid of a side makes its sender the donor, so less suitable members wait longer.
 void Synchroniser::begin_turn(base::Duration now, const Contest& contest) {
   const Copy copy = replica_.copy();
   const bool is_current = copy == Copy::current;
-  begin_turn(now, !is_current || roster_.is_alone(), is_current ? roster_.own_place() : 0);
+  turn_ = Turn{now, now};
+  if (is_current && !roster_.is_alone()) {
+    const int ticks = donor_.has_failed()                    ? 4
+                      : donor_.is_saving()                   ? 2
+                      : roster_.own_place() >= kPromptOffers ? 1
+                                                             : 0;
+    turn_->offer_at += ticks * config_.tick();
+    if (!MUTANT("busy_member_donates"))
+      turn_->awaits_poll_until = turn_->offer_at + kBusyTicks * config_.tick();
+  }
   const bool is_gathering = abandoned_since_ && now - *abandoned_since_ < kGatheringMax;
   if (contest.view().members.size() > kSmallGroup &&
       (is_gathering || (!is_current && !roster_.is_founder())))
     turn_->offer_at += config_.tick();
   const bool has_state = copy >= (config_.is_stored ? Copy::initial : Copy::outdated);
-  if (config_.has_rank && has_state && !is_final(copy, contest.view()))
-    ask_for_rank(roster_.side());
+  if (config_.has_rank && has_state && !is_final(copy, contest.view())) ask_for_rank();
 }
 
 // The side with the last grant has every confirmed write, so only a rank can beat it.
@@ -134,33 +126,10 @@ bool Synchroniser::is_final(Copy copy, const View& view) const {
 }
 
 void Synchroniser::accept() {
-  if (!view_->uses_grants || accepted_in_ == claimant_.key_view()) return;
+  if (accepted_in_ == claimant_.key_view()) return;
   if (replica_.copy() != Copy::current && replica_.fetching() == nullptr) return;
   accepted_in_ = claimant_.key_view();
   if (!roster_.is_heard(view_->self)) outbox_.add_control(Accept{accepted_in_, replica_.highest()});
-}
-
-// ---- Without grants ----
-
-void Synchroniser::offer(base::Duration now, const Choice& choice) {
-  if (replica_.fetching() != nullptr) return;
-  const Copy copy = replica_.copy();
-  if (!turn_) {
-    std::vector<Peer> side = choice.own_side();
-    const auto place = std::ranges::find(side, view_->self, &Peer::id) - side.begin();
-    begin_turn(now, side.size() == 1, static_cast<std::size_t>(place));
-    const bool competes = copy == Copy::outdated || (copy == Copy::initial && config_.is_stored) ||
-                          (copy == Copy::current && choice.is_merge());
-    if (config_.has_rank && competes) ask_for_rank(std::move(side));
-  }
-  if (choice.has_own_side_offered()) return limit_wait(now, choice.view());
-  // No other member is left to donate, and the delays of the queued choices would add up.
-  if (choice.silent_on_own_side() == 1 && !MUTANT("only_donor_delays_its_offers")) {
-    turn_->offer_at = now;
-    turn_->awaits_poll_until.reset();
-  }
-  if (turn_->poll_offer(now))
-    outbox_.add_control(Offer{choice.view().id, copy, turn_->rank.value_or(0), replica_.history()});
 }
 
 }  // namespace liblock::group

@@ -31,13 +31,11 @@ void Replica::apply(Event&& event) {
     history_.record_message(*presented_);
     const bool counts = lineage_.is_live || MUTANT("position_counts_ungranted_messages");
     if (counts && !lineage_.position.is_whole()) ++lineage_.position.messages;
-    if (!presented_->uses_grants) note_legacy();
   }
   const bool is_tentative = history_.is_tentative && presented_->quorate && !message.direct;
   if (is_tentative || history_.doubts(*presented_)) message.transitional = true;
   const bool needs_grant = !has_grant_ && message.safe && !message.direct &&
                            !message.transitional && config_.has_state && presented_->quorate &&
-                           presented_->uses_grants &&
                            (lineage_.was_granted() || !MUTANT("first_write_needs_no_grant"));
   if (needs_grant && is_refused_) message.transitional = true;
   has_waiting_write_ = has_waiting_write_ || (needs_grant && !is_refused_);
@@ -84,13 +82,6 @@ void Replica::reach(const View& view) {
     end_grant(true);
 }
 
-// The state can now take confirmed writes that no position counts.
-void Replica::note_legacy() {
-  highest_ = highest();
-  lineage_ = {{}, false, lineage_.gap, history_.quorate_epoch, history_.quorate_view};
-  has_grant_ = false;
-}
-
 void Replica::present(ViewPtr view) {
   reach(*view);
   if (view->is_undecided) {
@@ -98,9 +89,8 @@ void Replica::present(ViewPtr view) {
     history_.doubtful_until = std::max(history_.doubtful_until, next);
   }
   history_.record_view(*view, presented_ && presented_->transitional);
-  if (!view->uses_grants) note_legacy();
   if (is_key_view(*view)) is_refused_ = false;
-  const bool can_be_granted = config_.has_state && view->quorate && view->uses_grants;
+  const bool can_be_granted = config_.has_state && view->quorate;
   if (!can_be_granted) release();
   // A joiner is listed before its program can rely on the state.
   if (can_be_granted && !presented_ && (is_listed_ || lineage_.was_granted()))
@@ -162,7 +152,7 @@ void Replica::resume(const ViewId& view, const Chosen& chosen) {
   history_ = chosen.history;
   highest_ = highest();
   const bool stays_whole = MUTANT("whole_survives_load") && lineage_.position.is_whole();
-  lineage_ = chosen.lineage.value_or(lineage_);
+  lineage_ = chosen.lineage;
   if (stays_whole) lineage_.position = lineage_.position.whole();
   has_grant_ = has_grant_ && lineage_.is_live;
 }
@@ -171,7 +161,7 @@ void Replica::resume(const ViewId& view, const Chosen& chosen) {
 void Replica::set_aside(const MemberId& donor, const Chosen& chosen) {
   abort_fetch();
   release(MUTANT("loser_confirms_waiting_writes"));
-  end_grant((chosen.lineage && !chosen.lineage->is_live) || MUTANT("loser_is_whole"));
+  end_grant(!chosen.lineage.is_live || MUTANT("loser_is_whole"));
   if (copy_ == Copy::current) copy_ = Copy::outdated;
   if (copy_ == Copy::initial && !config_.is_stored) copy_ = Copy::none;
   if (copy_ != Copy::none && !std::exchange(is_superseded_, true) &&
@@ -181,13 +171,12 @@ void Replica::set_aside(const MemberId& donor, const Chosen& chosen) {
 }
 
 void Replica::fetch(base::Duration now, TaskId task, const ViewId& view, const MemberId& donor,
-                    Chosen chosen) {
+                    const Chosen& chosen) {
   set_aside(donor, chosen);
   // Nothing says whether a state from a view without grants descends from another.
   if (lineage_.legacy_epoch != 0) reported_gap_.reset();
-  if (!chosen.lineage) chosen.lineage = Lineage{{}, false, gap_at(view), 0, {}};
   // A copy whose load has broken off takes any state, even one without the writes that it had.
-  if (chosen.lineage->effective() < lineage_.position && !MUTANT("older_load_unreported"))
+  if (chosen.lineage.effective() < lineage_.position && !MUTANT("older_load_unreported"))
     reported_gap_.reset();
   fetch_ = Fetch{task, {{view, chosen}}};
   downloads_.try_emplace(task, now, config_, outbox_, view, donor);

@@ -32,10 +32,10 @@ class Replica {
   // The next event is `view`, at which the copy may be compared with others.
   void reach(const View& view);
 
-  // What a choice says about the state that continues. One without grants has no lineage.
+  // What a choice says about the state that continues.
   struct Chosen {
     History history;
-    std::optional<Lineage> lineage{};
+    Lineage lineage;
   };
 
   // The program's own copy, or the one that is arriving, continues. The next event must be `view`.
@@ -44,7 +44,7 @@ class Replica {
   // Another copy continues. With fetch(), the next event must be `view`.
   void set_aside(const MemberId& donor, const Chosen& chosen);
   void fetch(base::Duration now, TaskId task, const ViewId& view, const MemberId& donor,
-             Chosen chosen);
+             const Chosen& chosen);
 
   // ---- Grants ----
 
@@ -103,7 +103,6 @@ class Replica {
   void apply_control(const Message& message);
   void present(ViewPtr view);
   void end_grant(bool is_whole);
-  void note_legacy();
   void skip(Event event);
   void discard(EventQueue& queue);
 

@@ -9,17 +9,11 @@
 namespace liblock::group {
 
 void Roster::on_view(const ViewPtr& view, const std::optional<Contest::Request>& request) {
-  const ViewPtr before = std::exchange(view_, view);
-  if (!view->uses_grants) {
-    *this = {};
-    view_ = view;
-    return;
-  }
-  if (before == nullptr) {
+  if (std::exchange(view_, view) == nullptr) {
     is_founder_ = std::ranges::count_if(view->members, has_state) == 1;
     return;
   }
-  if (!before->uses_grants || MUTANT("roster_forgets_heard_members")) {
+  if (MUTANT("roster_forgets_heard_members")) {
     for (const Peer& peer : view->members) {
       if (has_state(peer)) unheard_.insert(peer.id);
     }

@@ -69,7 +69,8 @@ struct View {
   std::vector<Peer> joined;  // This is the member that has entered, or else all other sides.
   std::vector<Peer> left;    // These members of the previous view are not on the receiver's side.
 
-  // The view follows internals/group-grants.md. Otherwise it follows the rules of version 0.10.0.
+  // Every member with a state has a copy id, as internals/group-grants.md requires. A daemon of
+  // version 0.11.0 also admits members without one.
   bool uses_grants = false;
 
   // The library sets the next two. The sides may still have different states in an undecided view.

@@ -23,20 +23,11 @@ void Synchroniser::on_view(base::Duration now, ViewPtr view) {
   quorate_since_ = view->quorate ? std::optional(quorate_since_.value_or(now)) : std::nullopt;
   const bool was_open = !contests_.empty() && contests_.back().is_open();
   for (Contest& contest : contests_) contest.on_view(*view);
-  for (Choice& choice : choices_) choice.on_view(*view);
   for (const Peer& peer : view->left) {
     if (replica_.fetching() != nullptr && replica_.fetching()->donor() == peer.id) retry();
   }
-  if (view->uses_grants) {
-    if (is_key && (was_open || std::ranges::any_of(view->joined, has_state)))
-      contests_.emplace_back(view);
-  } else if (is_first || !view->joined.empty()) {
-    const bool is_join = view->cause == ViewCause::entered && !view->joined.empty() &&
-                         view->joined.front().role == MemberRole::joiner;
-    Choice choice(view, is_join ? std::optional(view->joined.front().id) : std::nullopt);
-    const bool is_ignored = view->cause == ViewCause::ring && MUTANT("state_merge_ignored");
-    if (is_first || (choice.is_needed() && !is_ignored)) choices_.push_back(std::move(choice));
-  }
+  if (is_key && (was_open || std::ranges::any_of(view->joined, has_state)))
+    contests_.emplace_back(view);
   held_.push(std::move(view));
 }
 
@@ -75,9 +66,7 @@ bool Synchroniser::on_control(base::Duration now, Message message) {
 }
 
 void Synchroniser::on_broadcast(const Control& control, Message message) {
-  if (const auto* offered = std::get_if<Offer>(&control)) {
-    if (Choice* choice = choice_at(offered->view)) choice->on_offer(message.sender, *offered);
-  } else if (const auto* bid = std::get_if<Bid>(&control)) {
+  if (const auto* bid = std::get_if<Bid>(&control)) {
     if (Contest* contest = open_contest_at(bid->view)) contest->on_bid(message, *bid);
     // No position is lower than this one, so its sender is heard even if its bid comes too late.
     if (bid->lineage.was_granted()) return;
@@ -85,7 +74,6 @@ void Synchroniser::on_broadcast(const Control& control, Message message) {
     message.payload = encode_control(implied);
     on_broadcast(implied, std::move(message));
   } else if (const auto* decide = std::get_if<Decide>(&control)) {
-    if (Choice* choice = choice_at(decide->view)) choice->on_decide(message.sender);
     if (Contest* contest = open_contest_at(decide->view)) contest->on_decide(message);
   } else if (const auto* resume = std::get_if<Resume>(&control)) {
     if (resume->view == view_->id) on_message(std::move(message));
@@ -116,11 +104,6 @@ View Synchroniser::repeated_view() const {
 // A transitional request is sent again, because the parts of the group could otherwise give one id
 // to different views.
 void Synchroniser::on_retry(const Message& message, bool is_appeal) {
-  if (is_appeal && !view_->uses_grants) {
-    // A library of version 0.10.0 does not know this message.
-    if (message.sender == view_->self) needs_retry_ = std::exchange(is_retry_in_flight_, false);
-    return;
-  }
   if (message.sender == view_->self) {
     is_retry_in_flight_ = false;
     needs_retry_ = message.transitional;
@@ -131,19 +114,14 @@ void Synchroniser::on_retry(const Message& message, bool is_appeal) {
     peer.side = peer.id == message.sender && repeated.members.size() > 1 ? 1 : 0;
   view_ = std::make_shared<const View>(std::move(repeated));
   claimant_.on_key_view(*view_);
-  if (view_->uses_grants) {
-    for (Contest& contest : contests_) contest.on_view(*view_);
-    contests_.emplace_back(view_, Contest::Request{message.sender, is_appeal});
-  } else {
-    choices_.emplace_back(view_, message.sender);
-  }
+  for (Contest& contest : contests_) contest.on_view(*view_);
+  contests_.emplace_back(view_, Contest::Request{message.sender, is_appeal});
   held_.push(view_);
 }
 
 // After a transitional grant, the view of the next ring reports the gap.
 void Synchroniser::on_granted(const Granted& granted, Message message) {
-  if (!view_->uses_grants || !claimant_.on_granted(granted) || open_contest_at(granted.view))
-    return;
+  if (!claimant_.on_granted(granted) || open_contest_at(granted.view)) return;
   const bool repeats_view = granted.is_gap && !message.transitional;
   on_message(std::move(message));
   if (!repeats_view) return;
@@ -165,12 +143,6 @@ Contest* Synchroniser::open_contest_at(const ViewId& view) {
   const bool is_open =
       !contests_.empty() && contests_.back().is_open() && contests_.back().view().id == view;
   return is_open ? &contests_.back() : nullptr;
-}
-
-Choice* Synchroniser::choice_at(const ViewId& view) {
-  const auto id_of = [](const Choice& choice) { return choice.view().id; };
-  const auto found = std::ranges::lower_bound(choices_, view, {}, id_of);
-  return found != choices_.end() && id_of(*found) == view ? &*found : nullptr;
 }
 
 bool Synchroniser::is_fetching(const ViewId& view, const MemberId& donor) const {
@@ -212,13 +184,6 @@ bool Synchroniser::pass_view(base::Duration now, const ViewPtr& view) {
         contest.is_decided() ? std::nullopt : std::optional(abandoned_since_.value_or(now));
     if (contest.is_decided()) follow(now, contest);
     contests_.pop_front();
-  } else if (!choices_.empty() && choices_.front().view().id == view->id) {
-    if (!choices_.front().is_decided()) {
-      offer(now, choices_.front());
-      return false;
-    }
-    follow(now, choices_.front());
-    choices_.pop_front();
   }
   turn_.reset();
   return true;
@@ -228,11 +193,6 @@ void Synchroniser::reach(const ViewPtr& view, const Contest* contest) {
   replica_.reach(*view);
   if (!is_key_view(*view)) return;
   is_undecided_ = false;
-  // The rules without grants assume that all current copies on one side are equal.
-  if (!view->uses_grants && std::exchange(abandoned_since_, std::nullopt)) {
-    if (roster_.is_divided()) replica_.set_aside({}, {});
-    needs_retry_ = true;
-  }
   roster_.on_view(view, contest != nullptr ? contest->request() : std::nullopt);
 }
 
@@ -260,7 +220,7 @@ void Synchroniser::ask_for_state() {
   if (!needs_retry_ || (is_program_behind() && !needs_appeal_)) return;
   needs_retry_ = false;
   if (is_retry_in_flight_ || replica_.fetching() != nullptr) return;
-  outbox_.add_control(needs_appeal_ && view_->uses_grants ? Control(Appeal{}) : Control(Retry{}));
+  outbox_.add_control(needs_appeal_ ? Control(Appeal{}) : Control(Retry{}));
   is_retry_in_flight_ = true;
 }
 
@@ -270,7 +230,6 @@ void Synchroniser::reset() {
   claimant_.reset();
   view_.reset();
   quorate_since_.reset();
-  choices_.clear();
   contests_.clear();
   turn_.reset();
   reached_ = accepted_in_ = {};
@@ -315,23 +274,9 @@ void Synchroniser::follow(base::Duration now, const Contest& contest) {
       outbox_.add_control(Abort{contest.view().id}, {winner.donor});
     return ask_again(winner.donor, chosen);
   }
-  follow(now, contest.view().id, winner.donor, winner.joiners, chosen);
-  if (contest.has_lost_donor() && is_fetching(contest.view().id, winner.donor)) retry();
-}
-
-void Synchroniser::follow(base::Duration now, const Choice& choice) {
-  // The sides still differ if the only member that had offered a state has left.
-  const bool has_state = replica_.copy() == Copy::current || replica_.fetching() != nullptr;
-  if (!choice.winner() && has_state && choice.is_merge() && !MUTANT("state_merge_without_winner"))
-    return ask_again({}, {});
-  if (!choice.winner()) return note_missing_state(now);
-  const Choice::Winner& winner = *choice.winner();
-  follow(now, choice.view().id, winner.donor, winner.joiners, {winner.history});
-  if (!choice.is_present(winner.donor) && is_fetching(choice.view().id, winner.donor)) retry();
-}
-
-void Synchroniser::follow(base::Duration now, const ViewId& view, const MemberId& donor,
-                          const std::vector<MemberId>& joiners, const Replica::Chosen& chosen) {
+  const ViewId& view = contest.view().id;
+  const MemberId& donor = winner.donor;
+  const std::vector<MemberId>& joiners = winner.joiners;
   stateless_since_.reset();
   may_not_found_ = false;
   const TaskId task{++last_task_};
@@ -350,6 +295,7 @@ void Synchroniser::follow(base::Duration now, const ViewId& view, const MemberId
   } else {
     needs_retry_ = true;
   }
+  if (contest.has_lost_donor() && is_fetching(view, donor)) retry();
 }
 
 // A restarted daemon can be in the ring well before its members try to connect again.

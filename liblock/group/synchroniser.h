@@ -1,11 +1,10 @@
 // Runs the protocol that keeps the members' states equal. It holds the stream back at each view
-// that needs a Contest or a Choice, makes this member's offer, and starts or repeats the transfers.
+// that needs a Contest, makes this member's offer, and starts or repeats the transfers.
 #pragma once
 
 #include <deque>
 #include <optional>
 
-#include "liblock/group/choice.h"
 #include "liblock/group/claimant.h"
 #include "liblock/group/donor.h"
 #include "liblock/group/turn.h"
@@ -63,7 +62,6 @@ class Synchroniser {
   void on_granted(const Granted& granted, Message message);
   View repeated_view() const;
   void on_abort(base::Duration now, const Abort& abort);
-  Choice* choice_at(const ViewId& view);
   Contest* open_contest_at(const ViewId& view);
   bool is_fetching(const ViewId& view, const MemberId& donor) const;
 
@@ -76,16 +74,11 @@ class Synchroniser {
   void bid(base::Duration now, const Contest& contest);
   void begin_turn(base::Duration now, const Contest& contest);
   bool is_final(Copy copy, const View& view) const;
-  void offer(base::Duration now, const Choice& choice);
-  void begin_turn(base::Duration now, bool is_alone, std::size_t place);
-  void ask_for_rank(std::vector<Peer> side);
+  void ask_for_rank();
   void limit_wait(base::Duration now, const View& view);
   void accept();
 
   void follow(base::Duration now, const Contest& contest);
-  void follow(base::Duration now, const Choice& choice);
-  void follow(base::Duration now, const ViewId& view, const MemberId& donor,
-              const std::vector<MemberId>& joiners, const Replica::Chosen& chosen);
   void note_missing_state(base::Duration now);
   void ask_again(const MemberId& donor, const Replica::Chosen& chosen);
   bool is_program_behind() const { return events_.bytes() >= config_.unread_bytes; }
@@ -103,8 +96,7 @@ class Synchroniser {
   Claimant& claimant_;
 
   ViewPtr view_;
-  EventQueue held_;  // It starts with the view of the first choice.
-  std::deque<Choice> choices_;
+  EventQueue held_;               // It starts with the view of the first choice.
   std::deque<Contest> contests_;  // Only the last one can be open.
   std::optional<Turn> turn_;
   ViewId reached_;

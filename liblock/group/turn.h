@@ -25,7 +25,7 @@ struct Turn {
   bool has_asked_to_decide = false;
 
   // Returns true once. The rank is awaited without a limit unless `rank_timeout` is set.
-  bool poll_offer(base::Duration now, std::optional<base::Duration> rank_timeout = std::nullopt) {
+  bool poll_offer(base::Duration now, std::optional<base::Duration> rank_timeout) {
     if (has_offered || now < offer_at) return false;
     is_polling_due = awaits_poll_until && now < *awaits_poll_until;
     if (is_polling_due || (rank_task && (!rank_timeout || now - since < *rank_timeout)))
