@@ -109,6 +109,7 @@ std::string sentence_of(int error, bool connected, const std::string& advice,
       if (!connected) return socket_fault(socket);
       [[fallthrough]];
     case LOCK_ERROR_LIMIT:
+    case LOCK_ERROR_VERSION:
       if (!advice.empty()) return advice;
       break;
     default:

@@ -51,7 +51,7 @@ std::string advice_on(const FencerProblem& problem) {
 }
 
 std::string text_of(const Fencers& fencers) {
-  if (fencers.running.empty()) return "No fencing service of version 0.11.0 or later is running.\n";
+  if (fencers.running.empty()) return "No fencing service is running.\n";
   std::string text = "Nodes with a fencing service:";
   for (const base::NodeId node : fencers.running) text += " " + base::to_string(node);
   text += "\n";

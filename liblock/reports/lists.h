@@ -29,8 +29,8 @@ struct LockspaceList {
 };
 
 struct ListedBarrier : protocol::BarrierItem {
-  protocol::BarrierDetail detail;  // Empty if the cluster has older daemons.
-  Identity identity{};             // It describes the owner.
+  protocol::BarrierDetail detail;
+  Identity identity{};  // It describes the owner.
 };
 
 struct BarrierList {

@@ -14,11 +14,12 @@ namespace liblock::reports {
 
 namespace protocol = liblock::protocol;
 
+// `cluster`, `names` and `health` stay empty if their queries get no answer.
 struct MemberList {
   std::vector<protocol::Member> members;
-  std::optional<protocol::ClusterView> cluster;  // An older daemon leaves it empty.
-  std::optional<protocol::Names> names{};        // Likewise.
-  protocol::Health health{};                     // An older daemon leaves it empty.
+  std::optional<protocol::ClusterView> cluster;
+  std::optional<protocol::Names> names{};
+  protocol::Health health{};
   bool through_agent = false;  // The member with `self` is then the one that serves this agent.
 };
 

@@ -13,6 +13,8 @@
 #include "base/os/clocks.h"
 #include "liblock/api/ask.h"
 #include "liblock/api/lock_pages.h"
+#include "liblock/reports/releases.h"
+#include "liblock/reports/waiting_features.h"
 
 namespace liblock::reports {
 namespace {
@@ -20,14 +22,6 @@ namespace {
 // More than a daemon keeps.
 constexpr std::uint32_t kChangesMax = 512;
 constexpr std::uint32_t kDeadlocksMax = 64;
-
-// A daemon of a cluster with older ones hangs up on a question for details.
-bool tells_barrier_details(const protocol::Status& status) {
-  return std::ranges::any_of(status.counters, [](const protocol::Counter& counter) {
-    return counter.name == protocol::kFormatCounter &&
-           counter.value >= protocol::kFormatWithBarrierDetails;
-  });
-}
 
 // The gate of a cold start is not a user's request, so it must not take a place in the queue.
 void remove_gate(Showing& showing) {
@@ -107,16 +101,12 @@ base::Result<LockList, Failure> Query::list(const std::string& lockspace,
   return list;
 }
 
-// Asked on a connection of its own: an older daemon does not know the question, and hangs up.
 void Query::add_last_calls(Showing& showing) const {
-  constexpr int kPatienceMs = 500;
   constexpr std::size_t kHoldersMax = 64;
-  const auto query = connect(socket_, kPatienceMs);
-  if (!query) return;
   std::size_t asked = 0;
   for (ShownLock& lock : showing.locks) {
     if (!lock.granted || lock.orphan || ++asked > kHoldersMax) continue;
-    const auto call = query->ask<protocol::LastCall>(protocol::LastCallQuery{0, lock.session});
+    const auto call = ask<protocol::LastCall>(protocol::LastCallQuery{0, lock.session});
     if (!call) return;
     if (call->known) lock.last_call = call->ago;
   }
@@ -141,16 +131,9 @@ std::optional<protocol::ColdStart> Query::cold_start() const {
   return wait_times().value_or(protocol::WaitTimes{}).cold_start;
 }
 
-protocol::OldClients Query::old_clients() const {
-  return ask<protocol::OldClients>(protocol::OldClientsQuery{}).value_or(protocol::OldClients{});
-}
-
 base::Result<protocol::ChangeAnswer, Failure> Query::end_wait(
     const protocol::Request& request) const {
-  auto answer = ask<protocol::ChangeAnswer>(request);
-  if (!answer && answer.error().error == LOCK_ERROR_VERSION)
-    return base::error(Failure{kConfig, "this node's lockd cannot end a wait; update it first"});
-  return answer;
+  return ask<protocol::ChangeAnswer>(request);
 }
 
 void Query::add_leases(std::span<Showing> locks) const {
@@ -313,12 +296,9 @@ base::Result<LockspaceList, Failure> Query::lockspaces() {
 
 base::Result<BarrierList, Failure> Query::barriers(const std::string& lockspace,
                                                    const std::string& prefix) {
-  const auto status = this->status();
-  if (!status) return base::error(status.error());
   BarrierList list;
   const auto take = [&](protocol::BarriersQuery& question, protocol::BarriersPage& page) {
-    if (page.detailed && page.details.size() != page.items.size()) return false;
-    page.details.resize(page.items.size());
+    if (page.details.size() != page.items.size()) return false;
     for (std::size_t i = 0; i < page.items.size(); ++i) {
       protocol::BarrierItem& item = page.items[i];
       if (std::tie(item.lockspace, item.barrier) <=
@@ -335,7 +315,7 @@ base::Result<BarrierList, Failure> Query::barriers(const std::string& lockspace,
   };
   protocol::BarriersQuery question;
   question.lockspace = lockspace;
-  question.detailed = tells_barrier_details(*status);
+  question.detailed = true;
   const auto told = ask_all<protocol::BarriersPage>(question, take);
   if (!told) return base::error(told.error());
   const Directory known = directory();
@@ -384,7 +364,7 @@ base::Result<FullStatus, Failure> Query::full_status() {
   full.narrow_paths = narrow_paths(full.status);
   full.health = health();
   if (full.advice.empty() && !full.status.primary)
-    full.advice = outsiders(full.health).value_or(protocol::Outsiders{}).advice;
+    full.advice = outsiders().value_or(protocol::Outsiders{}).advice;
   if (const auto info = corosync_info()) full.corosync = info->votes;
   full.leases = leases({});
   full.cold_start = cold_start();
@@ -425,12 +405,10 @@ base::Result<Reasons, Failure> Query::why(bool all) {
 }
 
 std::optional<protocol::ClusterView> Query::cluster() const {
-  if (liblock::check_daemon(client_.get(), liblock::Since::members) != 0) return std::nullopt;
   auto view = ask<protocol::ClusterView>(protocol::ClusterQuery{});
   return view ? std::optional(std::move(*view)) : std::nullopt;
 }
 
-// An older daemon is not asked: liblock refuses the question itself.
 std::optional<protocol::Names> Query::names() const {
   auto names = ask<protocol::Names>(protocol::NamesQuery{});
   return names ? std::optional(std::move(*names)) : std::nullopt;
@@ -463,11 +441,16 @@ base::Result<MemberList, Failure> Query::members() {
   return MemberList{std::move(members->members), cluster(), names(), health(), uses_agent()};
 }
 
-base::Result<protocol::Outsiders, Failure> Query::outsiders(const protocol::Health& health) {
-  const auto count =
-      std::ranges::find(health.counters, protocol::kOutsidersCounter, &protocol::Counter::name);
-  if (count == health.counters.end()) return protocol::Outsiders{};
+base::Result<protocol::Outsiders, Failure> Query::outsiders() {
   return ask<protocol::Outsiders>(protocol::OutsidersQuery{});
+}
+
+base::Result<void, Failure> Query::check_format() {
+  const auto now = status();
+  if (!now) return base::error(now.error());
+  const std::string problem = unsupported_format(*now);
+  if (problem.empty()) return {};
+  return base::error(Failure{kConfig, problem + "; " + kLeaveUnsupportedFormat});
 }
 
 base::Result<RuleList, Failure> Query::rules() {
@@ -529,12 +512,8 @@ base::Result<KeyUse, Failure> Query::key_use() {
   return use;
 }
 
-// Asked on a connection of its own: an older daemon does not know the question, and hangs up.
 std::optional<protocol::Meters> Query::meters() const {
-  constexpr int kPatienceMs = 500;
-  const auto query = connect(socket_, kPatienceMs);
-  if (!query) return std::nullopt;
-  auto meters = query->ask<protocol::Meters>(protocol::MetersQuery{});
+  auto meters = ask<protocol::Meters>(protocol::MetersQuery{});
   return meters ? std::optional(std::move(*meters)) : std::nullopt;
 }
 
@@ -559,11 +538,6 @@ base::Result<std::vector<protocol::ListedCopy>, Failure> Query::copies(
   const protocol::GroupKey wanted = key_of_group(group);
   for (protocol::CopiesQuery question{0, wanted, {}};;) {
     auto page = ask<protocol::Copies>(question);
-    if (!page && page.error().error == LOCK_ERROR_VERSION) {
-      return base::error(Failure{
-          kConfig, "lockd is too old to list the copies of a group's state; update all nodes first",
-          LOCK_ERROR_VERSION});
-    }
     if (!page) return base::error(page.error());
     if (!page->quorate) {
       return base::error(Failure{kUnavailable,

@@ -51,7 +51,7 @@ class Query {
                                           std::uint32_t holders = 0, const base::Range& range = {});
 
   // Lists the marks, and the failures with ids above `after`. It fetches no further page once it
-  // has `enough`. An empty lockspace selects all. An older daemon causes LOCK_ERROR_VERSION.
+  // has `enough`. An empty lockspace selects all.
   base::Result<FailureList, Failure> failures(const std::string& lockspace,
                                               protocol::SessionId after = {},
                                               std::size_t enough = SIZE_MAX) const;
@@ -62,25 +62,24 @@ class Query {
       protocol::SessionId id) const;
 
   // Adds the failures that affect these locks, and describes the failed holders. It adds nothing if
-  // the daemon is older or has no quorum.
+  // the daemon has no quorum.
   void add_failures(std::span<Showing> locks) const;
 
   // Adds the leases and the ends of minimum holds for the first 1,024 entries of each lock, with
-  // one query for 64 sessions. It adds nothing if the daemon is older or does not answer.
+  // one query for 64 sessions. It adds nothing if the daemon does not answer.
   void add_leases(std::span<Showing> locks) const;
 
   // Adds the names of nodes, agents and users. Call it after add_failures().
   void add_names(std::span<Showing> locks) const;
 
-  // These two lack the names of the nodes if the daemon is older or does not answer.
+  // These two lack the names of the nodes if the daemon does not answer.
   Directory directory() const;
   protocol::Names node_names() const { return names().value_or(protocol::Names{}); }
 
-  // The result is empty if the daemon is older or does not answer.
+  // The result is empty if the daemon does not answer.
   std::optional<protocol::WaitTimes> wait_times(
       std::vector<protocol::SessionId> sessions = {}) const;
   std::optional<protocol::ColdStart> cold_start() const;
-  protocol::OldClients old_clients() const;
 
   // This asks once, and does not wait for the outcome.
   base::Result<protocol::ChangeAnswer, Failure> end_wait(const protocol::Request& request) const;
@@ -88,7 +87,7 @@ class Query {
   bool uses_agent() const;
 
   // Returns the oldest grant and the oldest waiter in one part of the table. The first cursor is 0.
-  // The result is empty if the daemon is older or does not answer.
+  // The result is empty if the daemon does not answer.
   std::optional<protocol::Ages> ages(std::uint64_t cursor) const;
 
   // So many of the chosen locks, from this place on.
@@ -106,9 +105,10 @@ class Query {
   base::Result<RingLog, Failure> ring_log();
   base::Result<Reasons, Failure> why(bool all);
   base::Result<MemberList, Failure> members();
+  base::Result<protocol::Outsiders, Failure> outsiders();
 
-  // The result is empty if the daemon with this health report is too old for the query.
-  base::Result<protocol::Outsiders, Failure> outsiders(const protocol::Health& health);
+  // Fails with the remedy if the cluster's format is below base::kOldestFormat.
+  base::Result<void, Failure> check_format();
 
   // What this status tells of them, with their addresses.
   std::vector<NarrowPath> narrow_paths(const protocol::Status& status);
@@ -124,14 +124,14 @@ class Query {
   base::Result<std::vector<base::AgentBan>, Failure> bans();
   base::Result<KeyUse, Failure> key_use();
 
-  // How long things take there. None: an older daemon.
+  // How long things take there. The result is empty if the daemon does not answer.
   std::optional<protocol::Meters> meters() const;
 
   // Who is in which process group, on all nodes.
   base::Result<std::vector<protocol::EvsProcesses::Process>, Failure> processes();
 
   // Lists the copies of one group's state, or of all if the name is empty. It fails with
-  // LOCK_ERROR_NOT_QUORATE without a quorum, and with LOCK_ERROR_VERSION on an older daemon.
+  // LOCK_ERROR_NOT_QUORATE without a quorum.
   base::Result<std::vector<protocol::ListedCopy>, Failure> copies(const std::string& group) const;
 
   // This asks once, and does not wait for the outcome. The copy 0 stands for all absent ones.
@@ -170,12 +170,10 @@ class Query {
   template <typename Page, typename Question, typename Take>
   base::Result<void, Failure> ask_all(Question question, Take take) const;
 
-  // None: an older daemon, which does not know the question.
+  // The results are empty if the daemon does not answer.
   std::optional<protocol::ClusterView> cluster() const;
   std::optional<protocol::Names> names() const;
   std::optional<protocol::Leases> leases(std::vector<protocol::SessionId> sessions) const;
-
-  // The result is empty if the daemon is too old for the query.
   protocol::Health health() const;
 
   void add_last_calls(Showing& showing) const;

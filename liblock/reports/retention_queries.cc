@@ -51,13 +51,7 @@ base::Result<FailureList, Failure> Query::failures(const std::string& lockspace,
     }
     list.quorate = page.quorate;
     list.marks = page.marks;
-    for (const protocol::FailureInfo& one : page.failures) {
-      list.failures.push_back({one});
-      // A daemon of version 0.10.0 names no targets.
-      if (!page.detailed && one.cause == base::FailureCause::lost && !one.harmless &&
-          one.presence == protocol::Presence::absent)
-        list.failures.back().targets = {{one.node, false}};
-    }
+    for (const protocol::FailureInfo& one : page.failures) list.failures.push_back({one});
     if (value(page.next) != 0 && page.next <= question.after) return LOCK_ERROR_PROTOCOL;
     question.after = page.next;
     return 0;

@@ -21,8 +21,7 @@ struct ShownLock : protocol::ShowLock {
   std::optional<base::Duration> last_call{};
   std::uint32_t now = 0;  // The Unix time of the query.
 
-  // Only a holder has a lease. It is empty for a minimum hold or an orphan, and with an older
-  // daemon.
+  // Only a holder has a lease. It is empty for a minimum hold or an orphan.
   std::optional<base::Duration> lease{};
   bool revoked = false;  // The holder keeps the lock until its lease expires.
   std::optional<protocol::HttpClient> http{};

@@ -10,6 +10,7 @@
 #include "liblock/reports/duration.h"
 #include "liblock/reports/health.h"
 #include "liblock/reports/name.h"
+#include "liblock/reports/releases.h"
 #include "liblock/reports/waiting_features.h"
 
 namespace liblock::reports {
@@ -204,23 +205,20 @@ Json corosync_json(const std::optional<protocol::VoteState>& votes) {
           {"wait_for_all", votes->wait_for_all}};
 }
 
-std::string lease_limit(const protocol::Leases& leases, bool primary) {
+std::string lease_limit(const protocol::Leases& leases) {
   const std::string configured =
       "; this node's lease_max_ms is " + format_duration(leases.configured_limit);
   // A node that has not had a quorum since its start has no table, which holds the limit.
-  if (!leases.per_session && !primary) return "unknown without a quorum" + configured;
-  const char* meaning =
-      leases.per_session ? ", the longest lease that a program can choose"
-                         : ", until all nodes are updated and \"lockctl format confirm\" has run";
-  return format_duration(leases.limit) + meaning +
+  if (!leases.per_session) return "unknown without a quorum" + configured;
+  return format_duration(leases.limit) + ", the longest lease that a program can choose" +
          (leases.configured_limit == leases.limit ? "" : configured);
 }
 
 std::vector<Row> lease_rows(const FullStatus& full) {
   std::vector<Row> rows = {{"lease", format_duration(full.status.lease)}};
-  if (!full.leases) return rows;
+  if (!full.leases || !unsupported_format(full.status).empty()) return rows;
   const protocol::Leases& leases = *full.leases;
-  rows.push_back({"limit", lease_limit(leases, full.status.primary)});
+  rows.push_back({"limit", lease_limit(leases)});
   rows.push_back({"waits", format_duration(leases.failover_wait) +
                                " for a failover with the node's lease, " +
                                format_duration(leases.cold_start_wait) + " for a cold start"});
@@ -295,6 +293,8 @@ std::string text_of(const FullStatus& full) {
   out += corosync_quorum(full);
   out += cold_start_notice(full.cold_start);
   if (!full.advice.empty()) out += printable(full.advice) + "\n";
+  if (const std::string format = unsupported_format(status); !format.empty())
+    out += format + "; " + kLeaveUnsupportedFormat + "\n";
   if (!full.narrow_paths.empty()) out += in_words(full.narrow_paths) + "\n";
   std::vector<Row> rows = {
       {"votes",

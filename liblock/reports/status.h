@@ -12,20 +12,21 @@
 
 namespace liblock::reports {
 
-// `only_ring` and `counters` select the text output. JSON always includes everything.
+// `only_ring` and `counters` select the text output. JSON always includes everything. The fields
+// after `ring` stay empty if their queries get no answer.
 struct FullStatus {
   protocol::Status status;
   protocol::RingStatus ring;
   std::string advice;  // Describes a membership problem; empty if none is known.
   std::vector<NarrowPath> narrow_paths{};
-  std::string name{};         // Empty if this node has no name, or the daemon is older.
-  protocol::Health health{};  // An older daemon leaves it empty.
+  std::string name{};  // Empty if this node has no name.
+  protocol::Health health{};
   bool only_ring = false;
   bool counters = false;
-  std::optional<protocol::VoteState> corosync{};  // An older daemon leaves it empty.
-  std::optional<protocol::Leases> leases{};       // An older daemon leaves it empty.
+  std::optional<protocol::VoteState> corosync{};
+  std::optional<protocol::Leases> leases{};
   protocol::Names names{};
-  std::optional<protocol::ColdStart> cold_start{};  // An older daemon leaves it empty.
+  std::optional<protocol::ColdStart> cold_start{};
 };
 
 struct Reasons {

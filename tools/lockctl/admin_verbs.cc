@@ -80,8 +80,7 @@ constexpr const char* kFormatFooter =
   lockctl format confirm          When you no longer want to go back
 
 Without a hold, the cluster format rises as soon as all members are updated, and older versions can
-then no longer join. With a version before 0.10.0, run this on each node instead of "hold":
-  touch /var/lib/lockd/format-hold
+then no longer join.
 
 Exit codes: 75 refused or timed out; 69 no daemon or no majority; 64 usage, 77 permission,
 78 configuration. Without the rights of root or lockd's user, the command is refused with 75.)";

@@ -15,15 +15,8 @@ namespace tools::lockctl {
 namespace {
 
 std::uint32_t stored_session_limit(const protocol::Status& status) {
-  constexpr std::uint64_t kDefault = 256;
-  const auto& counters = status.counters;
-  auto found = std::ranges::find(counters, "sessions_per_user_set", &protocol::Counter::name);
-  if (found != counters.end()) return static_cast<std::uint32_t>(found->value);
-  // An older daemon reports only the limit in force.
-  found = std::ranges::find(counters, "sessions_per_user_max", &protocol::Counter::name);
-  return found == counters.end() || found->value == kDefault
-             ? 0
-             : static_cast<std::uint32_t>(found->value);
+  return static_cast<std::uint32_t>(
+      find_counter(status.counters, "sessions_per_user_set").value_or(0));
 }
 
 std::string_view uuid_of_cluster(std::string_view cluster) {
@@ -48,39 +41,6 @@ base::Result<Settings, Failure> read_export(const RestoreOptions& options,
                      "; add --other-cluster if you mean to copy its settings here"});
   }
   return std::move(*wanted);
-}
-
-// An older daemon cannot restore atomically. A dry run of each step finds refusals before the first
-// change, and a second run of the command finishes an interrupted one.
-base::Result<MembersChanged, Failure> restore_in_steps(Query& query,
-                                                       const protocol::RestoreSettings& wanted,
-                                                       const Settings& current, bool dry_run,
-                                                       const Progress& progress) {
-  ChangeRulesOptions terms;
-  terms.dry_run = dry_run;
-  auto result = set_rules(query, wanted.rules, terms, progress);
-  const auto apply = [&](auto change) {
-    if (!result) return;
-    const bool changed_before = result->changed;
-    change.dry_run = dry_run;
-    result = apply_change(query, change, progress);
-    if (result) result->changed |= changed_before;
-  };
-  for (const base::AgentBan& ban : wanted.bans) apply(BanOptions{ban.name});
-  ChangeMembersOptions step;
-  step.change = ChangeMembersOptions::Change::set_sessions;
-  step.votes = wanted.sessions_per_user;
-  apply(step);
-  step.change = ChangeMembersOptions::Change::set_name;
-  std::vector<std::string> freed;  // A dry run would find these names still taken.
-  for (const protocol::NodeName& one : wanted.names) {
-    step.node = value(one.node);
-    step.name = one.name;
-    if (!dry_run || std::ranges::count(freed, one.name) == 0) apply(step);
-    const auto old = current.names.find(step.node);
-    if (old != current.names.end() && old->second != one.name) freed.push_back(old->second);
-  }
-  return result;
 }
 
 // An old export may list tokens that were removed for a reason [safety rule 140].
@@ -124,17 +84,12 @@ base::Result<Settings, Failure> read_settings(Query& query) {
         kUnavailable, "this node does not know the cluster's settings yet; run this on a member"});
   }
   Settings settings{status->cluster, std::move(rules->rules), {}, stored_session_limit(*status)};
-  if (members->cluster && members->cluster->format >= base::feature::agent_bans.format) {
-    auto bans = query.bans();
-    if (!bans) return base::error(bans.error());
-    settings.bans = std::move(*bans);
-  }
+  auto bans = query.bans();
+  if (!bans) return base::error(bans.error());
+  settings.bans = std::move(*bans);
   const auto retention = query.failures("", {}, 0);
-  if (retention) {
-    for (const auto& mark : retention->marks) settings.retaining.push_back(mark.lockspace);
-  } else if (retention.error().error != LOCK_ERROR_VERSION) {
-    return base::error(retention.error());
-  }
+  if (!retention) return base::error(retention.error());
+  for (const auto& mark : retention->marks) settings.retaining.push_back(mark.lockspace);
   auto callers = stored_callers(query);
   if (!callers) return base::error(callers.error());
   settings.tokens = std::move(callers->api.tokens);
@@ -167,11 +122,6 @@ base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions
   }
 
   auto result = apply_change(query, request, progress);
-  if (!result && result.error().exit_code == kConfig && request.retaining.empty()) {
-    progress("this node's lockd is older than 0.10.0, so the settings are restored one by one");
-    result = restore_in_steps(query, request, *current, true, progress);
-    if (result) result = restore_in_steps(query, request, *current, false, progress);
-  }
   if (!result) return result;
   result->text =
       (result->changed ? "the settings were restored" : "the cluster already has these settings") +

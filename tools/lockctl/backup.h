@@ -11,7 +11,7 @@ namespace tools::lockctl {
 // A node without a majority answers with what it has stored.
 base::Result<Settings, Failure> read_settings(Query& query);
 
-// Applies all settings as one change. A daemon before 0.10.0 takes them one by one instead.
+// Applies all settings as one change.
 base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions& options,
                                               const Progress& progress);
 

@@ -38,7 +38,8 @@ base::Result<FailureDetails, Failure> FailureCommands::show() const {
 AdminResult FailureCommands::ticket() const {
   const auto found = list();
   if (!found) return base::error(found.error());
-  if (const auto members = check_cluster(); !members) return base::error(members.error());
+  if (const Step supported = query_.check_format(); !supported)
+    return base::error(supported.error());
   return AdminReport{false, {std::to_string(found->ticket)}, {{"ticket", found->ticket}}};
 }
 
@@ -58,23 +59,15 @@ AdminResult FailureCommands::confirm() const {
 AdminResult FailureCommands::fenced() const {
   auto before = list();
   if (!before) return base::error(before.error());
-  const auto members = check_cluster();
+  if (const Step supported = query_.check_format(); !supported)
+    return base::error(supported.error());
+  const auto members = query_.members();
   if (!members) return base::error(members.error());
-
-  const bool by_instance =
-      members->cluster && members->cluster->format >= base::feature::instance_fencing.format;
-  if (!by_instance && !options_.agent.empty() && !base::is_agent_name(options_.agent)) {
-    return base::error(
-        Failure{kConfig, std::string("this cluster cannot confirm the fencing of one instance yet. "
-                                     "Confirm each failure by its id, or ") +
-                             base::kFinishUpdate});
-  }
 
   // A node that has been removed from the cluster can still have failures.
   protocol::NodeId node{node_id_of(options_.node)};
   const auto ran_there = [&](const ShownFailure& one) {
-    return !one.is_cold_start() &&
-           (by_instance ? one.agent_machine() : one.agent) == options_.agent &&
+    return !one.is_cold_start() && one.agent_machine() == options_.agent &&
            (!one.agent.empty() || one.node == node);
   };
   if (options_.agent.empty() && value(node) == 0) {
@@ -114,20 +107,11 @@ AdminResult FailureCommands::recovered() const {
                      {{"ended", Json::array({options_.failure})}, {"failures", Json::array()}}};
 }
 
-base::Result<MemberList, Failure> FailureCommands::check_cluster() const {
-  auto members = query_.members();
-  if (!members || !members->cluster || members->cluster->format >= base::feature::retention.format)
-    return members;
-  return base::error(Failure{
-      kConfig, std::string("this cluster cannot retain locks yet; ") + base::kFinishUpdate});
-}
-
 base::Result<ShownFailure, Failure> FailureCommands::find() const {
   const auto found = query_.find_failure(protocol::SessionId{options_.failure});
   if (!found) return base::error(found.error());
   if (*found && (lockspace_.empty() || (*found)->lockspace == lockspace_)) return **found;
-  const auto members = check_cluster();
-  return base::error(members ? unknown() : members.error());
+  return base::error(unknown());
 }
 
 Failure FailureCommands::unknown() const {

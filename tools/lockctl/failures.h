@@ -32,7 +32,6 @@ class FailureCommands {
  private:
   using Step = base::Result<void, Failure>;
 
-  base::Result<MemberList, Failure> check_cluster() const;
   base::Result<ShownFailure, Failure> find() const;
   Failure unknown() const;
   Step submit(const std::function<int(lock_client*)>& statement) const;

@@ -17,7 +17,7 @@ This lists the groups that have a state, or a member that rejoins. The states ar
   absent        The copy is not in the group, but may return.
   running       The copy is absent, but its process is known to be alive.
   unlisted      The group has not confirmed a write yet.
-  unprotected   An older library or cluster format can lose confirmed writes without notice.
+  unprotected   A member with an outdated library can lose confirmed writes without notice.
   stateless     The member has no state.
 
 Exit codes: 75 with --wait, a copy is still incomplete, absent or running; 69 no daemon or no quorum;

@@ -15,7 +15,7 @@ requests. "lockctl failures" shows what to do then.
 The command replaces the earlier options of the lockspace, and names each one that it removes. It
 returns once the mark is in effect. Only root and lockd's user can use it.
 
-Exit codes: 75 refused, also for any other user, or timed out; 78 the daemon is too old.)";
+Exit codes: 75 refused, also for any other user, or timed out; 78 lockd is too old.)";
 
 std::optional<unsigned> octal_permissions(const std::string& text) {
   unsigned permissions = 0;

@@ -52,11 +52,6 @@ AdminResult chmod_lockspace(const ChmodLockspaceOptions& options, const std::str
                     ", so it has no permissions; use \"lockctl rules\" to restrict it",
                 error});
   }
-  // The arguments are valid, so the cluster is too old.
-  if (error == LOCK_ERROR_INVALID)
-    return base::error(Failure{
-        kConfig, std::string("the cluster cannot change permissions yet; ") + base::kFinishUpdate,
-        error});
   if (error != 0) return base::error(failure_of(error, client->get(), socket));
   return AdminReport{true, {"The permissions of " + lockspace + " have been set."}};
 }

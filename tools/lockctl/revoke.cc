@@ -33,10 +33,6 @@ std::string tokens_in_words(const std::vector<Revocable>& grants) {
   return words + (grants.size() > kTokensNamedMax ? " and others" : "");
 }
 
-Failure too_old_to_revoke() {
-  return {kConfig, std::string("this cluster cannot revoke locks yet; ") + base::kFinishUpdate};
-}
-
 class Revocation {
  public:
   Revocation(const RevokeOptions& options, std::string lockspace, std::string socket, bool json)
@@ -119,14 +115,12 @@ class Revocation {
     return connect(options, socket_, patience, AtLimit::fail, [](const std::string&) {});
   }
 
-  // The daemon checks its version and the user before it looks for the grant. So a revocation that
-  // names no grant finds these errors before the user is asked anything.
+  // The daemon checks the user before it looks for the grant. So a revocation that
+  // names no grant finds that error before the user is asked anything.
   Step check_may_revoke() const {
     const auto session = open_session();
     if (!session) return base::error(session.error());
     const int error = (*session)->client.revoke({});
-    if (error == LOCK_ERROR_VERSION || error == LOCK_ERROR_INVALID)
-      return base::error(too_old_to_revoke());
     if (error != LOCK_ERROR_NOT_FOUND)
       return base::error(failure_of(error, session->get(), socket_));
     return {};

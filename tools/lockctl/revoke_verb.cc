@@ -25,7 +25,7 @@ Exit codes:
   64 the grant was not confirmed, or --token is needed
   75 the holder has other locks and --force is missing, it has not stopped, or the wait timed out
   79 the grant has already ended, so nothing was revoked
-  69 no daemon or no quorum; 77 permission, 78 the cluster is too old, 70 internal)";
+  69 no daemon or no quorum; 77 permission, 78 lockd is too old, 70 internal)";
 
 std::string checked_fencing_token(const std::string& text) {
   return number_of(text) ? "" : "expected a fencing token, as \"lockctl show\" prints it";

@@ -38,7 +38,6 @@ base::Result<std::vector<lockd::ConnectedAgent>, Failure> agents_at(
   if (const auto opened = tunnel.open(false); !opened) return base::error(opened.error());
   std::vector<lockd::ConnectedAgent> agents;
   if (tunnel.state().authority.empty()) return agents;
-  if (tunnel.state().newest_format == 0) return refuse(kBusy, "it runs a version before 0.10.0");
   lockd::AdminOperation operation{lockd::AdminOperation::Kind::list_agents};
   for (;;) {
     if (const auto done = tunnel.execute(operation); !done) return base::error(done.error());

@@ -29,10 +29,7 @@ base::Result<Answer, Failure> ask_about_callers(Query& query, const protocol::Re
     return 0;
   });
   if (error == 0) return answer;
-  if (error != LOCK_ERROR_VERSION) return base::error(query.failure(error));
-  return base::error(Failure{
-      kConfig, "this node's lockd is older than 0.11.0, and has no callers; update all nodes",
-      error});
+  return base::error(query.failure(error));
 }
 
 std::string comma_list(const std::vector<std::string>& words, const char* separator = ",") {
@@ -254,9 +251,7 @@ base::Result<CallersReport, Failure> manage_callers(Query& query, const CallersO
 }
 
 base::Result<protocol::CallerList, Failure> stored_callers(Query& query) {
-  auto list = ask_about_callers<protocol::CallerList>(query, protocol::CallersQuery{});
-  if (!list && list.error().error == LOCK_ERROR_VERSION) return protocol::CallerList();
-  return list;
+  return ask_about_callers<protocol::CallerList>(query, protocol::CallersQuery{});
 }
 
 base::Result<lockd::CallerCommand::Success, Failure> change_callers(Query& query,

@@ -17,7 +17,7 @@ struct CallersReport : AdminReport {
 
 base::Result<CallersReport, Failure> manage_callers(Query& query, const CallersOptions& options);
 
-// Returns what the node has stored, even without a majority. An older daemon has no callers.
+// Returns what the node has stored, even without a majority.
 base::Result<protocol::CallerList, Failure> stored_callers(Query& query);
 
 base::Result<lockd::CallerCommand::Success, Failure> change_callers(Query& query,

@@ -6,7 +6,7 @@
 
 namespace tools::lockctl {
 
-base::Result<MemberList, Failure> current_members(Query& query) {
+base::Result<MemberList, Failure> settled_members(Query& query) {
   constexpr std::chrono::milliseconds kInterval{50};
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
   while (std::chrono::steady_clock::now() < deadline) {
@@ -14,14 +14,16 @@ base::Result<MemberList, Failure> current_members(Query& query) {
     if (!status) return base::error(status.error());
     auto members = query.members();
     if (!members) return members;
-    if (status->primary && (!members->cluster || members->cluster->version == 0))
-      return refuse(kConfig, "a node runs version 0.1.0; update all nodes first");
-    if (status->primary && members->cluster->settled) return members;
+    if (status->primary && members->cluster && members->cluster->settled) return members;
     std::this_thread::sleep_for(kInterval);
   }
   return refuse(kUnavailable,
                 "this node is not part of a majority; see \"lockctl members\", and run the command "
                 "on a node that is");
+}
+
+base::Result<MemberList, Failure> current_members(Query& query) {
+  return query.check_format().and_then([&] { return settled_members(query); });
 }
 
 std::vector<ClusterNode> nodes_of(const MemberList& list) {

@@ -11,6 +11,9 @@ namespace tools::lockctl {
 
 // Only a node in the majority knows that its list is current. This waits briefly for a ring to
 // form.
+base::Result<MemberList, Failure> settled_members(Query& query);
+
+// This is the same, but it fails in a cluster whose format is no longer supported.
 base::Result<MemberList, Failure> current_members(Query& query);
 
 std::vector<ClusterNode> nodes_of(const MemberList& list);

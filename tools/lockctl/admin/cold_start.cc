@@ -39,9 +39,6 @@ AdminResult manage_cold_start(Query& query, const ColdStartOptions& options) {
       report.lines.emplace_back("The cluster is not in a cold start.");
       return report;
     }
-    if (!query.wait_times())
-      return base::error(
-          Failure{kConfig, "this node's lockd is too old for this; update it first"});
     return base::error(Failure{kUnavailable, "no wait has begun: " + why_not_granting(*full)});
   }
   report.lines.push_back("No locks are granted: " + in_words(*cold) + ".");

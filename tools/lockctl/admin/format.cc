@@ -33,16 +33,10 @@ class FormatHolds {
   }
 
   Step hold() {
+    if (Step supported = query_.check_format(); !supported) return supported;
     for (auto& [node, tunnel] : tunnels_) {
-      if (tunnel.state().newest_format == 0) continue;
       if (Step done = set_hold(tunnel, true); !done) return done;
     }
-    if (!is_held()) {
-      return refuse(kBusy,
-                    "refused: no running member has version 0.10.0 or later; run \"touch "
-                    "/var/lib/lockd/format-hold\" on each node");
-    }
-    if (!reports_shared_hold()) return read_members();
     return await([this] { return has_shared_hold() == true; },
                  "the running members hold the format, but the cluster has not stored the hold "
                  "yet; see \"lockctl status\"");
@@ -78,21 +72,6 @@ class FormatHolds {
                                [](const auto& one) { return one.second.state().holds_format; });
   }
 
-  // A node with an older version knows only its own hold, and one without a quorum stores nothing.
-  bool reports_shared_hold() const {
-    constexpr base::Format kFirst = base::feature::shared_format_hold.format;
-    std::uint32_t all = 0;
-    std::uint32_t present = 0;
-    bool is_new = false;
-    for (const protocol::Member& member : members_.members) {
-      all += member.votes;
-      if (!tunnels_.contains(member.node)) continue;
-      present += member.votes;
-      if (member.self) is_new = tunnels_.at(member.node).state().newest_format > kFirst;
-    }
-    return is_new && format() >= kFirst && 2 * present > all;
-  }
-
   std::optional<bool> has_shared_hold() const {
     const auto status = query_.status();
     if (!status) return std::nullopt;
@@ -114,14 +93,8 @@ class FormatHolds {
   }
 
   Step read_members() {
-    auto members = current_members(query_);
-    if (!members && members.error().exit_code != kConfig) return base::error(members.error());
-    if (!members || members->cluster->format < base::feature::tunnels.format) {
-      return refuse(kConfig,
-                    "this cluster's format is too old for changes to other nodes. On each node, "
-                    "create /var/lib/lockd/format-hold to hold the format, or remove it to confirm "
-                    "the update, and run \"systemctl reload lockd\"");
-    }
+    auto members = settled_members(query_);
+    if (!members) return base::error(members.error());
     members_ = std::move(*members);
     return {};
   }
@@ -136,7 +109,7 @@ class FormatHolds {
 
   // A member that is absent or not updated would keep its hold, or could no longer start.
   base::Result<base::Format, Failure> common_format() const {
-    base::Format newest = 1;
+    base::Format newest = base::kOldestFormat;
     for (const auto& [node, tunnel] : tunnels_)
       newest = std::max(newest, tunnel.state().newest_format);
     for (const protocol::Member& member : members_.members) {
@@ -156,9 +129,8 @@ class FormatHolds {
     const auto found = tunnels_.find(node);
     const bool present = found != tunnels_.end();
     const lockd::AdminReply state = present ? found->second.state() : lockd::AdminReply();
-    const bool known = state.newest_format != 0;
-    std::string standing = present ? " runs a version before 0.10.0" : " is absent";
-    if (known) {
+    std::string standing = " is absent";
+    if (present) {
       standing = " runs version " + printable(state.version) + ", supports format " +
                  std::to_string(state.newest_format) +
                  (state.holds_format ? ", and has a hold" : ", and has no hold");
@@ -166,9 +138,9 @@ class FormatHolds {
     report.lines.push_back(describe(node) + standing);
     report.details["nodes"].push_back({{"node", value(node)},
                                        {"present", present},
-                                       {"version", or_null(known, printable(state.version))},
-                                       {"newest_format", or_null(known, state.newest_format)},
-                                       {"held", or_null(known, state.holds_format)}});
+                                       {"version", or_null(present, printable(state.version))},
+                                       {"newest_format", or_null(present, state.newest_format)},
+                                       {"held", or_null(present, state.holds_format)}});
   }
 
   Query& query_;
@@ -182,6 +154,12 @@ class FormatHolds {
 AdminResult manage_format(Query& query, const FormatOptions& options) {
   FormatHolds holds(query);
   auto done = holds.connect();
+  // The oldest formats have no tunnels.
+  if (!done && !query.check_format()) {
+    done.error().message +=
+        ". If the cluster's format is too old for this command, remove /var/lib/lockd/format-hold "
+        "and run \"systemctl reload lockd\" on each node to confirm the update";
+  }
   if (done && options.action == FormatOptions::Action::hold) done = holds.hold();
   if (done && options.action == FormatOptions::Action::confirm) done = holds.confirm();
   if (!done) return base::error(done.error());

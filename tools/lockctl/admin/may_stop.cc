@@ -60,11 +60,10 @@ base::Result<std::string, Failure> obstacle_in_groups(Query& query, base::NodeId
   if (!processes) return base::error(processes.error());
   std::erase_if(*processes, [&](const auto& one) { return one.place.node.node != node; });
   if (processes->empty()) return std::string();
-  auto copies = query.copies("");
+  const auto copies = query.copies("");
   if (!copies) {
     if (copies.error().error == LOCK_ERROR_NOT_QUORATE) return copies.error().message;
-    if (copies.error().error != LOCK_ERROR_VERSION) return base::error(copies.error());
-    copies = std::vector<protocol::ListedCopy>();
+    return base::error(copies.error());
   }
   std::set<base::MemberId> rejoining;
   for (const protocol::ListedCopy& one : *copies) {

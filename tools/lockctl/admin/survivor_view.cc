@@ -14,7 +14,7 @@ namespace {
 base::Result<lockd::SurvivorView, Failure> read_view(Query& query, const protocol::Status& status) {
   const auto list = query.members();
   if (!list) return base::error(list.error());
-  const auto outsiders = query.outsiders(list->health);
+  const auto outsiders = query.outsiders();
   if (!outsiders) return base::error(outsiders.error());
   lockd::SurvivorView view{status.primary, {}, outsiders->nodes};
   view.is_blocked = has_full_record(*list) ||
@@ -27,7 +27,7 @@ base::Result<lockd::SurvivorView, Failure> read_view(Query& query, const protoco
       if (!knows_votes || has_its_vote(*list, id)) view.voters_in_ring.insert(member.node);
       continue;
     }
-    // Any datagram of the ring counts too. An older daemon reports nothing else.
+    // Any datagram of the ring counts too.
     const protocol::ClusterNode* known = find_node(*list, id);
     if (known == nullptr || !known->heard) continue;
     const bool is_wiped = std::ranges::any_of(view.outsiders, [&](const protocol::Outsider& one) {

@@ -53,7 +53,7 @@ bool may_open_tunnels(Query& query);
 base::Result<std::list<Tunnel>, Failure> open_tunnels(Query& query, const MemberList& members,
                                                       bool waits);
 
-// Makes every node in the ring log this action. Nothing is logged until all nodes are updated.
+// Makes every node in the ring log this action.
 void announce(Query& query, const std::string& action);
 
 }  // namespace tools::lockctl

@@ -108,14 +108,7 @@ base::Result<MembersChanged, Failure> await_change(Query& query, std::uint32_t f
     const bool started = first_version.has_value();
     const bool was_cut_off = started && awaits_majority(query.client());
     const auto answer = ask(from);
-    if (!answer) {
-      const int error = answer.error();
-      if (error != LOCK_ERROR_PROTOCOL && error != LOCK_ERROR_VERSION)
-        return base::error(query.failure(error));
-      return base::error(Failure{
-          kConfig,
-          "this machine's lockd is an older version, which does not support this: update it"});
-    }
+    if (!answer) return base::error(query.failure(answer.error()));
     const std::string& said = answer->text;
     if (!first_version) first_version = answer->version;
     const bool cut_off = started && answer->outcome == ChangeOutcome::refused &&
@@ -200,15 +193,8 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, const RaiseToke
       options.above.value_or(base::TokenClock().ceiling(base::read_wall_clock()));
   if (!options.above && above == 0)
     return base::error(Failure{kConfig, "this machine's clock is wrong; set it, or use --above"});
-  const auto list = query.members();
-  if (!list) return base::error(list.error());
-  if (!list->cluster || list->cluster->format < base::feature::clock_tokens.format) {
-    return base::error(Failure{
-        kBusy,
-        std::string("refused: this needs a running cluster in which all nodes have version 0.10.0 "
-                    "or later; ") +
-            base::kFinishUpdate});
-  }
+  if (const auto supported = query.check_format(); !supported)
+    return base::error(supported.error());
   return carry_out(query, protocol::RaiseTokens{0, above, 0, options.dry_run}, options.from,
                    options.wait, progress);
 }
@@ -246,19 +232,12 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, const ChangeRul
   if (!now) return base::error(now.error());
   auto wanted = changed(std::move(now->rules), options);
   if (!wanted) return base::error(Failure{kBusy, "refused: " + wanted.error()});
-  ChangeRulesOptions terms = options;
-  if (terms.from == 0) terms.from = now->version;
-  return set_rules(query, std::move(*wanted), terms, progress);
-}
-
-base::Result<MembersChanged, Failure> set_rules(Query& query, std::vector<base::AccessRule> rules,
-                                                const ChangeRulesOptions& terms,
-                                                const Progress& progress) {
   protocol::ChangeMember wish;
   wish.change = protocol::MemberChange::set_rules;
-  wish.only_try = terms.dry_run;
-  wish.rules = std::move(rules);
-  return carry_out(query, std::move(wish), terms.from, terms.wait, progress);
+  wish.only_try = options.dry_run;
+  wish.rules = std::move(*wanted);
+  return carry_out(query, std::move(wish), options.from != 0 ? options.from : now->version,
+                   options.wait, progress);
 }
 
 base::Result<std::vector<base::AccessRule>, std::string> changed(

@@ -25,16 +25,9 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, const RaiseToke
                                                    const Progress& progress);
 base::Result<MembersChanged, Failure> apply_change(Query& query, const RetainOptions& options,
                                                    const Progress& progress);
-
-// It fails with kConfig if the daemon is too old for the request.
 base::Result<MembersChanged, Failure> apply_change(Query& query,
                                                    const protocol::RestoreSettings& settings,
                                                    const Progress& progress);
-
-// Replaces all rules. It uses only the version, the dry run and the time-out of `terms`.
-base::Result<MembersChanged, Failure> set_rules(Query& query, std::vector<base::AccessRule> rules,
-                                                const ChangeRulesOptions& terms,
-                                                const Progress& progress);
 
 // Sends the request once, and does not wait for the outcome.
 base::Result<protocol::ChangeAnswer, Failure> propose_change(Query& query,

@@ -99,9 +99,7 @@ std::string group_of(const ToldProcess& process) {
   return process.title.empty() ? name_of_key(process.place.group.bytes.data()) : process.title;
 }
 
-// An older daemon reports no number.
 std::string member_id_of(const ToldProcess& process) {
-  if (process.place.number == 0) return "-";
   const auto& [node, incarnation] = process.place.node;
   const lock_group_member_id id{base::value(node), base::value(incarnation), process.place.number};
   std::array<char, LOCK_GROUP_ID_TEXT_BYTES> written{};

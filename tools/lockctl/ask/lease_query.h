@@ -9,7 +9,7 @@
 
 namespace tools::lockctl {
 
-// The answer has one entry for each session. An older daemon causes LOCK_ERROR_VERSION.
+// The answer has one entry for each session.
 base::Result<protocol::Leases, Failure> ask_leases(const Query& query,
                                                    std::vector<protocol::SessionId> sessions = {});
 

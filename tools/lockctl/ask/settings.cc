@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::uint32_t kExportVersion = 1;
 
-// An older lockctl must refuse a file with marks, because it would silently leave them out.
+// A file states the lowest version that covers its content.
 constexpr std::uint32_t kExportVersionWithMarks = 2;
 constexpr std::uint32_t kExportVersionWithMoreOptions = 3;
 

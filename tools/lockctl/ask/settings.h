@@ -21,7 +21,7 @@ struct Settings {
   std::uint32_t sessions_per_user = 0;         // 0 stands for the default.
   std::vector<base::AgentBan> bans{};
   std::vector<base::RetainingLockspace> retaining{};
-  std::vector<base::CallerToken> tokens{};  // An older lockctl ignores these.
+  std::vector<base::CallerToken> tokens{};
 
   friend bool operator==(const Settings&, const Settings&) = default;
 };

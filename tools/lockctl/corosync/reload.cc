@@ -69,9 +69,6 @@ class Reload {
     if (!members.cluster || members.cluster->version == 0)
       return refuse(kUnavailable,
                     "this node does not belong to a cluster yet; see \"lockctl status\"");
-    if (members.cluster->format < base::feature::vote_quorum.format)
-      return refuse(kConfig, std::string("a node may run an older version of Ringlock; ") +
-                                 base::kFinishUpdate);
     if (settings().config_version < info.settings.config_version) {
       return refuse(kConfig, "its config_version is " + std::to_string(settings().config_version) +
                                  ", but the cluster has " +

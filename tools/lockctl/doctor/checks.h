@@ -2,9 +2,7 @@
 #pragma once
 
 #include <algorithm>
-#include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -25,17 +23,6 @@ inline std::string listed(const Nodes& nodes) {
   for (std::size_t i = 0; i < nodes.size(); ++i)
     words += (i == 0 ? "" : i + 1 == nodes.size() ? " and " : ", ") + base::to_string(nodes[i]);
   return words;
-}
-
-// The highest cluster format of an earlier version. It is empty for this version and later ones.
-inline std::optional<std::uint32_t> format_of_old_version(std::string_view version) {
-  constexpr std::pair<std::string_view, std::uint32_t> kFormats[] = {
-      {"0.1.", 1}, {"0.2.", 2}, {"0.3.", 5},  {"0.4.", 6}, {"0.5.", 7},
-      {"0.6.", 8}, {"0.7.", 9}, {"0.8.", 10}, {"0.9.", 11}};
-  for (const auto& [prefix, format] : kFormats) {
-    if (version.starts_with(prefix)) return format;
-  }
-  return std::nullopt;
 }
 
 class Checks {

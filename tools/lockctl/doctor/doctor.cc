@@ -4,12 +4,12 @@
 
 #include <ctime>
 
-#include "base/features.h"
 #include "base/os/wall_clock.h"
+#include "liblock/reports/releases.h"
+#include "liblock/reports/waiting_features.h"
 #include "tools/lockctl/admin/callers.h"
 #include "tools/lockctl/admin/tunnel.h"
 #include "tools/lockctl/ask/lease_query.h"
-#include "tools/lockctl/doctor/checks.h"
 #include "tools/lockctl/doctor/web_secrets.h"
 
 namespace tools::lockctl {
@@ -28,10 +28,9 @@ base::Result<Examination, Failure> examine_local_daemon(Query& query) {
   seen.lockspaces = std::move(lockspaces->lockspaces);
   seen.retention = std::move(lockspaces->retention);
   seen.leases = ask_leases(query).value_or(protocol::Leases{});
-  seen.old_clients = query.old_clients();
   seen.has_lock_api =
       stored_callers(query).value_or(protocol::CallerList{}).api.listener.is_enabled;
-  seen.outsiders = query.outsiders(seen.status.health).value_or(protocol::Outsiders{}).nodes;
+  seen.outsiders = query.outsiders().value_or(protocol::Outsiders{}).nodes;
   if (const auto info = query.corosync_info()) seen.folder = info->folder;
   seen.now = std::time(nullptr);
   timex clock{};  // Without modes, adjtimex() only reads.
@@ -50,9 +49,7 @@ class InspectionRound {
       const protocol::ClusterNode* known = find_node(seen_.members, value(member.node));
       if (member.state == protocol::MemberState::absent) {
         skip(member.node, Reason::absent, "absent nodes cannot be inspected");
-      } else if (known != nullptr &&
-                 doctor::format_of_old_version(known->program).value_or(kFirstFormat) <
-                     kFirstFormat) {
+      } else if (known != nullptr && is_unsupported_release(known->program)) {
         skip(member.node, Reason::old_version,
              "version " + known->program + " is too old to be inspected");
       } else if (general) {
@@ -70,15 +67,12 @@ class InspectionRound {
 
   static constexpr std::chrono::seconds kReplyTimeout{5};
 
-  // A daemon that supports this format can be inspected, even while it uses an older one.
-  static constexpr std::uint32_t kFirstFormat = 12;
-
   // Reads the accounts in the rules. If no node can be inspected, it returns the reason.
   std::optional<UncheckedNode> prepare() {
     const auto& cluster = seen_.members.cluster;
     if (cluster && cluster->version == 0 && !seen_.status.status.primary)
       return UncheckedNode{{}, Reason::no_cluster, "this node does not belong to a cluster yet"};
-    if (!cluster || cluster->format < base::feature::tunnels.format)
+    if (!unsupported_format(seen_.status.status).empty())
       return UncheckedNode{
           {}, Reason::old_version, "the cluster format is too old for inspections"};
     if (!may_open_tunnels(query_)) {

@@ -37,8 +37,7 @@ struct Examination {
   FullStatus status;
   MemberList members;
   std::vector<protocol::LockspaceItem> lockspaces;
-  protocol::Leases leases;  // An older daemon leaves it empty.
-  protocol::OldClients old_clients;
+  protocol::Leases leases;
   bool has_lock_api = false;  // The cluster has turned it on.
   FailureList retention;
   std::vector<protocol::Outsider> outsiders;

@@ -1,9 +1,6 @@
 // Checks the leases, lockspaces, fencing tokens and retained locks, which all nodes share.
-#include "base/features.h"
 #include "liblock/reports/duration.h"
-#include "liblock/reports/name.h"
 #include "tools/lockctl/common/options.h"
-#include "tools/lockctl/common/proc.h"
 #include "tools/lockctl/doctor/checks.h"
 
 namespace tools::lockctl::doctor {
@@ -18,7 +15,6 @@ class LockChecks : public Checks {
   void run() {
     check_long_leases();
     check_default_lockspace();
-    check_old_clients();
     check_tokens();
     check_marks();
     check_failures();
@@ -45,37 +41,14 @@ class LockChecks : public Checks {
               "all locks after a cold start. Other programs keep their leases"});
   }
 
-  // libdlm before version 0.10.0 sets exactly these permissions. Others are taken as deliberate.
+  // A lockspace keeps the permissions that an early libdlm gave it. Others are taken as deliberate.
   void check_default_lockspace() {
-    const auto& cluster = seen_.members.cluster;
-    const bool can_change =
-        cluster && cluster->format >= base::feature::lockspace_permissions.format;
     for (const protocol::LockspaceItem& one : seen_.lockspaces) {
       if (one.state.lockspace != "default" || one.permissions != 0600) continue;
       warn("lockspaces",
            "only its owner can use the default lockspace, probably because of an older libdlm",
-           can_change ? Remedy("run ", cure::open_lockspace(), ", or set 700 if this is intended")
-                      : Remedy(std::string(base::kFinishUpdate) +
-                               "; the permissions can then be changed"));
+           {"run ", cure::open_lockspace(), ", or set 700 if this is intended"});
     }
-  }
-
-  void check_old_clients() {
-    const protocol::OldClients& old = seen_.old_clients;
-    if (old.count == 0) return;
-    std::string programs;
-    for (const protocol::OldClient& one : old.named) {
-      programs += programs.empty() ? ": " : ", ";
-      programs += one.agent.empty()
-                      ? described(static_cast<pid_t>(one.pid))
-                      : "pid " + std::to_string(one.pid) + " on agent " + printable(one.agent);
-    }
-    if (!programs.empty() && old.named.size() < old.count) programs += " and others";
-    warn("old_clients",
-         std::to_string(old.count) +
-             (old.count == 1 ? " program at this node uses" : " programs at this node use") +
-             " a library before version 0.10.0, which lacks safety fixes" + programs,
-         Remedy("update liblock0 and python3-ringlock, or rebuild the programs, and restart them"));
   }
 
   // Tokens cannot be lowered, so a warning could last for years. A wrong clock has its own warning.

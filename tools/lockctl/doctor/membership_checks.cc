@@ -2,6 +2,8 @@
 #include <set>
 
 #include "base/features.h"
+#include "liblock/reports/releases.h"
+#include "liblock/reports/waiting_features.h"
 #include "tools/lockctl/doctor/checks.h"
 
 namespace tools::lockctl::doctor {
@@ -51,8 +53,10 @@ class MembershipChecks : public Checks {
   }
 
   Remedy remedy_for_quorum() const {
-    // A downgraded daemon wrongly advises adding the node again.
-    if (std::ranges::any_of(members(), [this](const auto& one) { return is_downgraded(one); }))
+    // A daemon that is too old wrongly advises adding the node again.
+    if (std::ranges::any_of(members(), [this](const auto& one) {
+          return is_downgraded(one) || is_unsupported(one);
+        }))
       return "update the nodes whose version is too old";
     if (!seen_.status.advice.empty()) return seen_.status.advice;
 
@@ -69,8 +73,8 @@ class MembershipChecks : public Checks {
       return "\"lockctl ready\" shows what the node is waiting for";
     const bool any_absent = std::ranges::any_of(members(), is_absent);
     const std::string first = any_absent ? "start the absent nodes, or repair the network. " : "";
-    // A recovery is refused in these situations.
-    if (!any_serves || format() < 2 ||
+    // A recovery is refused in these situations. The format is lower only without a cluster.
+    if (!any_serves || format() < base::kOldestFormat ||
         std::ranges::any_of(members(), [this](const auto& one) { return is_heard_outside(one); }))
       return first + "See \"No majority\" in operating.md";
     return {first + (any_absent ? "Only if they are switched off and will never return, run "
@@ -83,7 +87,14 @@ class MembershipChecks : public Checks {
 
   void check_member(const protocol::Member& member) {
     const std::string node = named(member.node);
-    if (is_downgraded(member)) {
+    if (is_unsupported(member)) {
+      warn("members", node + " runs lockd " + version_of(member) + ", which is no longer supported",
+           unsupported_format(status_).empty()
+               ? "stop lockd there, update it, run \"lockd init --migrate --config FILE\", and "
+                 "start it again"
+               : kLeaveUnsupportedFormat,
+           member.node);
+    } else if (is_downgraded(member)) {
       warn("members",
            node + " stays out of the cluster because it was downgraded: version " +
                version_of(member) + " does not support cluster format " + std::to_string(format()),
@@ -102,6 +113,7 @@ class MembershipChecks : public Checks {
   Remedy remedy_for_absence(const protocol::Member& member) const {
     if (!status_.primary && !seen_.status.advice.empty()) return "follow the advice above";
     if (is_heard_outside(member)) {
+      if (!seen_.status.advice.empty()) return seen_.status.advice;
       return "its daemon was just heard, so check the network and the load; \"lockctl why\" on "
              "both "
              "nodes shows whether one keeps the other on probation";
@@ -130,6 +142,8 @@ class MembershipChecks : public Checks {
   }
 
   void check_versions() {
+    if (const std::string problem = unsupported_format(status_); !problem.empty())
+      return warn("format", problem, kLeaveUnsupportedFormat);
     std::set<std::string> versions;
     for (const protocol::Member& member : members()) {
       if (!is_absent(member) && !version_of(member).empty()) versions.insert(version_of(member));
@@ -145,8 +159,6 @@ class MembershipChecks : public Checks {
            "update the remaining nodes, or go back to the older version");
     } else if (!status_.primary || std::ranges::any_of(members(), is_absent)) {
       hint("format", held, "bring all members back before you confirm the update");
-    } else if (format() < base::feature::tunnels.format) {
-      hint("format", held, "see \"Update\" in operating.md for how to confirm the update");
     } else {
       hint("format", held + ", so that an update can be undone",
            {"when you no longer need the way back, run ", cure::confirm_format()});
@@ -160,7 +172,7 @@ class MembershipChecks : public Checks {
   }
 
   const std::vector<protocol::Member>& members() const { return seen_.members.members; }
-  std::uint32_t format() const { return seen_.members.cluster ? seen_.members.cluster->format : 1; }
+  std::uint32_t format() const { return seen_.members.cluster ? seen_.members.cluster->format : 0; }
 
   const protocol::ClusterNode* known(const protocol::Member& member) const {
     const protocol::ClusterNode* node = find_node(seen_.members, value(member.node));
@@ -192,9 +204,16 @@ class MembershipChecks : public Checks {
   }
 
   // The last known version of a silent node may date from before its update.
+  std::string running_version(const protocol::Member& member) const {
+    return !is_absent(member) || is_heard_outside(member) ? version_of(member) : "";
+  }
+
+  bool is_unsupported(const protocol::Member& member) const {
+    return is_unsupported_release(running_version(member));
+  }
+
   bool is_downgraded(const protocol::Member& member) const {
-    return (!is_absent(member) || is_heard_outside(member)) &&
-           format_of_old_version(version_of(member)).value_or(format()) < format();
+    return is_previous_release(running_version(member)) && format() > base::kOldestFormat;
   }
 };
 

@@ -281,7 +281,7 @@ class NodeChecks : public Checks {
       } else if (!server && find_counter(node.facts.counters, lockd::kWebServiceCounter)) {
         warn("web", "the service lockd-web is enabled on " + named(node.id) + ", but not running",
              "see why it has stopped with \"systemctl status lockd-web\" there. If it does run, "
-             "it is an older version, or its user is not the daemon's web_user",
+             "its user is not the daemon's web_user",
              node.id);
       } else if (!server && member != seen_.members.members.end() && !member->witness) {
         idle.push_back(node.id);

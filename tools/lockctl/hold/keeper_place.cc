@@ -146,8 +146,7 @@ base::Result<KeeperPlace, Failure> KeeperPlace::take(const std::string& folder, 
     }
     const int folder_fd = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (folder_fd >= 0) ::flock(folder_fd, LOCK_SH | LOCK_NB);
-    // A full disk is no reason to do without a lock. The record is missing then, as in older
-    // versions.
+    // A full disk is no reason to do without a lock. The record is then missing.
     if (::ftruncate(fd, 0) != 0 || !write_all(fd, text)) std::ignore = ::ftruncate(fd, 0);
     return KeeperPlace(path, fd, folder_fd);
   }

@@ -24,7 +24,7 @@ class KeeperFolders {
   // name, since another user has taken that.
   base::Result<std::string, Failure> own(const std::function<void(const std::string&)>& tell) const;
 
-  // All that are there. Older versions had theirs in the runtime folder of a login.
+  // All that are there, including those in the runtime folders of logins.
   // Fails with kPermission, as own() does, if others can enter one that belongs to this user.
   base::Result<std::vector<std::string>, Failure> all() const;
 
@@ -72,7 +72,7 @@ class KeeperPlace {
   // To the keeper that listens there; -1: there is none.
   static int connect(const std::string& socket_path);
 
-  // Empty if the keeper is of an older version.
+  // Empty if the keeper could not write it.
   static PlaceRecord record(const std::string& socket_path);
 
   // Notes that these were refused the lock that is kept there.

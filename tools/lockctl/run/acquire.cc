@@ -327,15 +327,7 @@ class Acquisition {
     if (wanted_.recovery) request.flags |= LOCK_FLAG_RECOVERY;
     return request;
   }
-  Failure failure(int error) const {
-    // The options have been checked, so only an older cluster finds such a request invalid.
-    if (error == LOCK_ERROR_INVALID && (wanted_.recovery || !wanted_.range.whole()))
-      return {kConfig,
-              std::string("this cluster supports neither --range nor --recovery yet; ") +
-                  base::kFinishUpdate,
-              error};
-    return failure_of(error, client_.get(), wanted_.socket);
-  }
+  Failure failure(int error) const { return failure_of(error, client_.get(), wanted_.socket); }
   const char* lockspace() const {
     return wanted_.lockspace.empty() ? nullptr : wanted_.lockspace.c_str();
   }

@@ -71,8 +71,7 @@ int cause_of(int error, const std::string& socket) {
 
 // The advice names the cluster's limit, and says how to raise it.
 std::optional<Failure> refused_lease(const lock_options& options, int error) {
-  if (options.lease_ms == 0 || (error != LOCK_ERROR_INVALID && error != LOCK_ERROR_VERSION))
-    return std::nullopt;
+  if (options.lease_ms == 0 || error != LOCK_ERROR_INVALID) return std::nullopt;
   std::array<char, 512> advice{};
   if (lock_advice(nullptr, advice.data(), advice.size()) == 0) return std::nullopt;
   return Failure{kConfig, std::string("--lease was refused: ") + advice.data(), error};

@@ -78,8 +78,8 @@ base::Result<void, Failure> set_minimum_hold(const RunOptions& options, Held& he
   return {};
 }
 
-// Without --return-at-once, lockctl sets only a hold that it can end again. An older cluster, a
-// shared lock or a limit allows none, and lockctl then merely keeps the lock.
+// Without --return-at-once, lockctl sets only a hold that it can end again. A shared lock or a
+// limit allows none, and lockctl then merely keeps the lock.
 bool set_hold_if_possible(const RunOptions& options, Held& held) {
   const auto time = std::chrono::ceil<std::chrono::milliseconds>(*options.hold_at_least).count();
   if (time == 0 || time > LOCK_KEEP_MS_MAX || predict_exec_error(options.command[0]) != 0)
