@@ -12,7 +12,7 @@ namespace base {
 constexpr std::size_t kCallerNameBytesMax = 48;
 
 // Rules and sessions store a caller as an agent whose name has this prefix. No real agent has a
-// colon in its name, so older nodes and tools can keep such a rule, and apply it to nobody.
+// colon in its name.
 constexpr std::string_view kCallerPrefix = "caller:";
 static_assert(kCallerPrefix.size() + kCallerNameBytesMax <= kAgentNameBytesMax);
 

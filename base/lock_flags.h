@@ -84,7 +84,6 @@ inline constexpr LockFlags more = 0x2;
 // In a release with `lost`, it says that the program has asked to retain a valid lock.
 inline constexpr LockFlags abandoned = 0x40000;
 
-// These three need feature::whole_failures.
 inline constexpr LockFlags of_whole_failures = aborted | more | abandoned;
 
 // The table sets these, and no request can carry them [safety rules 101, 105, 106].

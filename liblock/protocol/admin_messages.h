@@ -53,8 +53,7 @@ struct Bans {
   friend bool operator==(const Bans&, const Bans&) = default;
 };
 
-// Sets a lower bound for new fencing tokens. It is answered and repeated like ChangeMember, and
-// needs feature::clock_tokens.
+// Sets a lower bound for new fencing tokens. It is answered and repeated like ChangeMember.
 struct RaiseTokens {
   std::uint32_t query = 0;
   std::uint64_t above = 0;
@@ -71,8 +70,7 @@ struct RaiseTokens {
   friend bool operator==(const RaiseTokens&, const RaiseTokens&) = default;
 };
 
-// Applies exported settings as one change. It is answered and repeated like ChangeMember, and needs
-// feature::atomic_restore.
+// Applies exported settings as one change. It is answered and repeated like ChangeMember.
 struct RestoreSettings {
   std::uint32_t query = 0;
   std::uint32_t sessions_per_user = 0;

@@ -28,10 +28,8 @@ constexpr std::size_t kBarrierLostMax = 64;      // Deaths that are named.
 constexpr std::size_t kBarriersMax = 64;         // In one page.
 constexpr std::size_t kBarrierUsesMax = 8;
 
-// Of a daemon whose cluster has at least this format BarriersQuery may want details. Its Status
-// says the format in the counter of this name; others have none.
+// This counter of Status has the cluster format, if the daemon has a table.
 constexpr const char* kFormatCounter = "cluster_format";
-constexpr std::uint64_t kFormatWithBarrierDetails = 3;
 
 using BarrierConfig = base::BarrierSettings;
 

@@ -1,5 +1,4 @@
-// The messages with which lockctl and lockd-web read and change the cluster's callers. They need
-// feature::cluster_callers.
+// The messages with which lockctl and lockd-web read and change the cluster's callers.
 #pragma once
 
 #include <cstddef>

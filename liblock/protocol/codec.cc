@@ -188,8 +188,7 @@ template <> constexpr std::uint8_t kType<GrantVerdict> = 210;
 template <> constexpr std::uint8_t kType<Copies> = 211;
 template <> constexpr std::uint8_t kType<CallerList> = 212;
 
-// A message that has grown has a second type for its new form: a program that does not know the new
-// one takes the old one as it always was.
+// These messages have a second type for a form with more fields.
 template <typename Message> constexpr std::uint8_t kGrownType = 0;
 template <> constexpr std::uint8_t kGrownType<BarriersQuery> = 38;
 template <> constexpr std::uint8_t kGrownType<DropOrphans> = 39;

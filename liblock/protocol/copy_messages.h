@@ -1,5 +1,4 @@
-// The messages about the copies of a group's state (docs/internals/group-grants.md). They need
-// feature::group_grants.
+// The messages about the copies of a group's state (docs/internals/group-grants.md).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// The messages between the daemon and the libraries that stand in for corosync's. They need
-// feature::vote_quorum. Nothing in them affects who may grant a lock.
+// The messages between the daemon and the libraries that stand in for corosync's. Nothing
+// in them affects who may grant a lock.
 #pragma once
 
 #include <optional>

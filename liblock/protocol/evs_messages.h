@@ -77,8 +77,6 @@ struct EvsGroups {
 
 // ---- Process groups ----
 
-// Needs feature::process_groups, as EvsWelcome tells it.
-
 constexpr std::size_t kProcessNameBytesMax = 64;
 constexpr std::size_t kGroupTitleBytesMax = 128;
 constexpr std::size_t kViewProcessesMax = 4096;
@@ -94,8 +92,7 @@ struct EvsEnter {
   std::string name;   // Of the process, for people.
   std::string title;  // Of the group, where its key does not say it.
 
-  // The instance may share its process id with others, and wants detailed views. This needs a
-  // daemon with feature::group_members.
+  // The instance may share its process id with others, and wants detailed views.
   bool detailed = false;
 
   bool grown() const { return detailed; }
@@ -156,7 +153,7 @@ struct ProcessPlace {
 struct EvsProcessesQuery {
   std::uint32_t query = 0;
   ProcessPlace after;
-  bool detailed = false;  // This needs a daemon with feature::group_members.
+  bool detailed = false;
 
   bool grown() const { return detailed; }
 
@@ -237,7 +234,7 @@ static_assert(evs_cost(kEvsGroupsMax, kEvsPayloadBytesMax) <= kEvsWindow / 2);
 
 // Answer to its Hello. The configuration that stands follows at once.
 struct EvsWelcome {
-  std::uint16_t version = base::kNewestProtocolVersion;  // The first programs do not look at it.
+  std::uint16_t version = base::kNewestProtocolVersion;
   Processor self;
   std::uint64_t window = kEvsWindow;
 
@@ -323,10 +320,10 @@ enum class EvsDenial : std::uint8_t {
   leaving = 2,        // It leaves, and that is not in the order yet.
   not_there = 3,
   too_many = 4,  // Processes of this node, or groups of this instance.
-  too_old = 5,   // The cluster has members that know no process groups.
+  too_old = 5,   // The node has no member set yet.
 
-  // Another instance has entered with this process id, and uses libcpg or a format below 12. The
-  // daemon never sends this value; EvsMachine derives it.
+  // Another instance has entered with this process id, and uses libcpg. The daemon never
+  // sends this value; EvsMachine derives it.
   pid_in_use = 6,
 };
 struct EvsDenied {

@@ -14,10 +14,10 @@ namespace liblock::protocol {
 
 constexpr std::size_t kHealthCountersMax = 16;
 
-// This counter of Health counts the ring changes that a fault has caused. Older daemons lack it.
+// This counter of Health counts the ring changes that a fault has caused.
 constexpr const char* kUnplannedChangesCounter = "ring_changes_unplanned";
 
-// The daemon answers with Health. It must have feature::link_health.
+// The daemon answers with Health.
 struct HealthQuery {
   std::uint32_t query = 0;
 
@@ -89,7 +89,7 @@ struct Health {
   friend bool operator==(const Health&, const Health&) = default;
 };
 
-// The daemon answers with OldClients. It needs client protocol 12.
+// Only `lockctl doctor` of version 0.11.0 asks this. The daemon answers with an empty OldClients.
 struct OldClientsQuery {
   std::uint32_t query = 0;
 

@@ -1,5 +1,5 @@
 // The messages with which a gateway uses the HTTP sessions of one caller (http-sessions.md).
-// They need client protocol 11, and a connection that has sent ActFor and has no session itself.
+// They need a connection that has sent ActFor and has no session itself.
 #pragma once
 
 #include <array>

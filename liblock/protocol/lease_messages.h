@@ -1,5 +1,4 @@
-// The messages about a session's lease, its revocation and its lost locks (leases.md). They
-// need client protocol 11.
+// The messages about a session's lease, its revocation and its lost locks (leases.md).
 #pragma once
 
 #include <chrono>
@@ -130,7 +129,7 @@ struct SessionLease {
 
 struct Leases {
   std::uint32_t query = 0;
-  bool per_session = false;      // The cluster has feature::session_leases.
+  bool per_session = false;      // The node has a table, which holds the limit.
   Duration node_lease{0};        // This node's lease_ms.
   Duration configured_limit{0};  // This node's lease_max_ms.
   Duration limit{0};             // The longest lease that a session can get now.

@@ -128,7 +128,7 @@ struct Blocks {
   RequestId acquire{};
   Token token{};
   Mode mode = Mode::nl;
-  base::Range range{};  // The wanted range. Only clients of protocol 11 receive it.
+  base::Range range{};  // The wanted range.
 
   bool grown() const { return !range.whole(); }
 

@@ -31,7 +31,7 @@ enum class MemberChange : std::uint8_t {
   set_votes = 3,
   set_addresses = 4,
   set_sessions = 5,  // `votes` is the limit per user and node, or 0 for the default.
-  set_rules = 6,     // `rules` replaces all rules. Needs feature::access_rules.
+  set_rules = 6,     // `rules` replaces all rules.
 };
 
 // Answered with ChangeAnswer. The sender repeats the request until the answer is `done` or
@@ -67,7 +67,7 @@ struct ChangeMember {
   friend bool operator==(const ChangeMember&, const ChangeMember&) = default;
 };
 
-// Queries the access rules. Answered with Rules. Needs feature::access_rules.
+// Queries the access rules. Answered with Rules.
 struct RulesQuery {
   std::uint32_t query = 0;
 
@@ -76,7 +76,7 @@ struct RulesQuery {
   friend bool operator==(const RulesQuery&, const RulesQuery&) = default;
 };
 
-// Queries the node names. Answered with Names. Like NameMember, it needs feature::node_names.
+// Queries the node names. Answered with Names.
 struct NamesQuery {
   std::uint32_t query = 0;
 
@@ -114,8 +114,7 @@ struct NameMember {
   friend bool operator==(const NameMember&, const NameMember&) = default;
 };
 
-// Asks which daemons outside the ring have sent notices. It is answered with Outsiders, by daemons
-// whose Health has the counter kOutsidersCounter.
+// Asks which daemons outside the ring have sent notices. It is answered with Outsiders.
 struct OutsidersQuery {
   std::uint32_t query = 0;
 
@@ -124,6 +123,7 @@ struct OutsidersQuery {
   friend bool operator==(const OutsidersQuery&, const OutsidersQuery&) = default;
 };
 
+// This counter of Health counts those daemons.
 constexpr const char* kOutsidersCounter = "nodes_heard_outside_ring";
 
 // ---- Answers ----

@@ -100,7 +100,7 @@ struct Hello {
 };
 
 // A gateway sends this before Hello. The connection then has the rights of the caller, and its end
-// does not end its session [safety rule 74]. A daemon before version 10 refuses it as malformed.
+// does not end its session [safety rule 74].
 struct ActFor {
   std::string caller;
 
@@ -152,8 +152,8 @@ struct UnderRights {
   friend bool operator==(const UnderRights&, const UnderRights&) = default;
 };
 
-// The first message behind a Welcome, if the daemon has feature::client_margin. The client follows
-// safety rules 13 and 67. The daemon answers with Margin.
+// A session sends this after each Welcome, before any request. The client follows safety rules 13
+// and 67. The daemon answers with Margin.
 struct Capabilities {
   RequestId last{};      // The last request that this client has made. Later ones are not retries.
   bool caches = false;   // The client accepts cached locks.
@@ -177,8 +177,8 @@ struct Capabilities {
   friend bool operator==(const Capabilities&, const Capabilities&) = default;
 };
 
-// The client's process id, which precedes Capabilities if the daemon has feature::process_ids. If
-// the kernel reports another one, the connection is forwarded [safety rule 86].
+// The client's process id, which precedes Capabilities. If the kernel reports another one,
+// the connection is forwarded [safety rule 86].
 struct ProcessId {
   std::uint32_t pid = 0;
 
@@ -204,8 +204,7 @@ using RequestVariant = std::variant<
 
 // ---- Daemon to client ----
 
-// Answer to Hello. For a query connection session and secret are zero. Clients of the first version
-// do not look at its number.
+// Answer to Hello. For a query connection session and secret are zero.
 struct Welcome {
   std::uint16_t version = base::kNewestProtocolVersion;
   NodeId node{};

@@ -64,7 +64,7 @@ enum class NodeOutcome : std::uint8_t {
   not_permitted = 1,
   not_there = 2,  // The node is not in the ring, or there is no such key.
   too_many = 3,   // There are too many keys.
-  too_old = 4,    // Some members do not support the command.
+  too_old = 4,    // The node has no member set yet.
   invalid = 5,    // Only in the answer to a CorosyncCall.
 };
 struct NodeAnswer {

@@ -227,7 +227,7 @@ struct KeepLock {
 struct DropOrphans {
   base::NodeId node{};      // 0: that of the daemon.
   std::uint32_t pid = 0;    // 0: all.
-  std::string lockspace{};  // Empty: all. Daemons before 0.3.0 do not know it.
+  std::string lockspace{};  // Empty: all.
 
   bool grown() const { return !lockspace.empty(); }
 

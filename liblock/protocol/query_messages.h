@@ -22,7 +22,7 @@ struct List {
   std::string lockspace;
   std::string prefix;
   std::uint64_t cursor = 0;
-  bool detailed = false;  // It asks for ranges and retention, and needs feature::ranges.
+  bool detailed = false;  // It asks for ranges and retention.
 
   bool grown() const { return detailed; }
 
@@ -43,7 +43,7 @@ struct Show {
   std::string lockspace;
   std::string resource;
   std::uint32_t skip = 0;
-  bool detailed = false;  // Whoever may not read them is told why. Needs feature::access_rules.
+  bool detailed = false;  // Whoever may not read them is told why.
 
   bool grown() const { return detailed; }
 
@@ -88,7 +88,7 @@ struct LastCallQuery {
   friend bool operator==(const LastCallQuery&, const LastCallQuery&) = default;
 };
 
-// How long things take at this daemon. Answered with Meters. Daemons before 0.4.0 hang up on it.
+// How long things take at this daemon. Answered with Meters.
 struct MetersQuery {
   std::uint32_t query = 0;
 

@@ -25,8 +25,8 @@ struct LockId {
   friend bool operator==(const LockId&, const LockId&) = default;
 };
 
-// It asks about locks that Show has reported with lock_flag::ranged, and needs feature::ranges. The
-// daemon answers with Ranges.
+// It asks about locks that Show has reported with lock_flag::ranged. The daemon answers
+// with Ranges.
 struct RangesQuery {
   std::uint32_t query = 0;
   std::vector<LockId> locks;
@@ -65,8 +65,8 @@ struct Ranges {
   friend bool operator==(const Ranges&, const Ranges&) = default;
 };
 
-// It asks for the locks of one resource that hold or want a part of `range`, and needs
-// feature::keyed_pages. The daemon answers with a LocksPage.
+// It asks for the locks of one resource that hold or want a part of `range`. The daemon
+// answers with a LocksPage.
 struct LocksQuery {
   std::uint32_t query = 0;
   std::string lockspace;

@@ -1,5 +1,4 @@
-// The messages that mark lockspaces as retaining and list failures (retained-locks.md). They
-// need client protocol 11.
+// The messages that mark lockspaces as retaining and list failures (retained-locks.md).
 #pragma once
 
 #include <cstddef>
@@ -46,7 +45,7 @@ struct RetentionQuery {
   std::uint32_t query = 0;
   std::string lockspace{};  // An empty name selects all.
   SessionId after{};        // Only failures with higher ids are listed.
-  bool detailed = false;    // The library sets this if the daemon has feature::whole_failures.
+  bool detailed = false;    // The library sets this.
 
   bool grown() const { return detailed; }
 

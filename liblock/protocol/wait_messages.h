@@ -1,5 +1,4 @@
-// The messages with which lockctl shows when the cluster's waits end, and ends them. They need
-// client protocol 12.
+// The messages with which lockctl shows when the cluster's waits end, and ends them.
 #pragma once
 
 #include <cstdint>

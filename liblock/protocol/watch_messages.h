@@ -44,7 +44,7 @@ struct Watch {
   std::string lockspace;  // Empty: all.
   std::string resource;   // Empty: all.
   bool prefix = false;    // All that begin so.
-  bool detailed = false;  // It asks for ranges and retention, and needs feature::ranges.
+  bool detailed = false;  // It asks for ranges and retention.
 
   bool grown() const { return detailed; }
 

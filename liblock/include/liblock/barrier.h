@@ -17,10 +17,9 @@
  * Each use of a barrier is called a generation, and a break ends it. If a participant's death broke
  * it, parties that arrive late get BROKEN, with the same list of deaths but a separate generation
  * number. Participants that then arrive again start the next generation together. The cluster
- * remembers the break until the last client that was notified of it is gone, and does not remember
- * it at all if it contains older daemons. After a time-out or a cancellation, the next arrival
- * starts a new generation. Set patience_ms if a party must not wait for others that have already
- * moved on.
+ * remembers the break until the last client that was notified of it is gone. After a time-out or a
+ * cancellation, the next arrival starts a new generation. Set patience_ms if a party must not wait
+ * for others that have already moved on.
  *
  * Every call can return:
  *  - INVALID: an argument is out of range.
@@ -270,8 +269,7 @@ typedef struct lock_barrier_item {
   lock_barrier_round entering;
   lock_barrier_round inside;
 
-  /* Check `size` before you read this field or later ones. They are 0 if the cluster contains older
-   * daemons. */
+  /* Check `size` before you read this field or later ones. */
   int has_owner;       /* Nonzero if the creator is known. */
   uint32_t owner_node; /* The creator's node. */
   uint32_t owner_uid;
@@ -303,11 +301,7 @@ typedef struct lock_barrier_use {
 } lock_barrier_use;
 
 /* Explains a LIMIT error. It calls `visit` for each limit of which less than a quarter remains,
- * because requests can be refused from that point. `visit` returns 0 to continue.
- *
- * Errors:
- *  - VERSION: the cluster contains older daemons.
- */
+ * because requests can be refused from that point. `visit` returns 0 to continue. */
 typedef int lock_barrier_use_fn(const lock_barrier_use* use, void* arg);
 LOCK_API int lock_barrier_uses(lock_client* client, lock_barrier_use_fn* visit, void* arg);
 

@@ -91,11 +91,6 @@ class client {
     plain.lease_ms = wanted.lease.count();
     listeners_ = std::make_shared<detail::listeners>();
     check(nullptr, lock_connect(&plain, &client_), 0, "lock_connect");
-    // An older library would ignore the field. It lacks lock_lease_ms(), so this call fails there.
-    if (plain.lease_ms > 0 && lease() < wanted.lease) {
-      lock_close(client_);
-      check(LOCK_ERROR_VERSION, "lock_connect: liblock has ignored the lease; update the library");
-    }
   }
   client(client&& other) noexcept
       : client_(std::exchange(other.client_, nullptr)), listeners_(std::move(other.listeners_)) {}

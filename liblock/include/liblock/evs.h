@@ -64,8 +64,7 @@ int main(void) {
  * still room for others.
  *  - A message has up to 1,048,576 bytes.
  *  - A message can be sent to 256 groups, and an instance can join 256.
- *  - A group can have 4,096 members. A node can have 1,024 in one group and 4,096 in all groups,
- *    or 64 and 1,024 below cluster format 12.
+ *  - A group can have 4,096 members. A node can have 1,024 in one group and 4,096 in all groups.
  *  - About 2 MiB of sent messages can wait for the ring. Beyond that, sending returns TRY_AGAIN,
  *    and the `writable` callback runs later.
  *  - An instance can have 32 MiB of unread messages, or 4 MiB once senders have stopped waiting for
@@ -73,9 +72,8 @@ int main(void) {
  *  - A daemon serves 1,024 instances, of which a user other than root can have 600.
  *
  * When half a MiB is waiting for a reader, all nodes hold back messages to its groups, and later
- * messages from the same senders, until it has caught up. Below cluster format 6, they hold back
- * messages to all groups. Senders stop waiting for a reader that consumes less than 256 KiB per
- * second, and its stream may then end with TOO_SLOW.
+ * messages from the same senders, until it has caught up. Senders stop waiting for a reader that
+ * consumes less than 256 KiB per second, and its stream may then end with TOO_SLOW.
  *
  * Threads: any thread may call any function at any time, except that lock_evs_close() must be the
  * last call. One thread dispatches at a time, and callbacks run in that thread.
@@ -269,7 +267,7 @@ LOCK_API int lock_evs_group_of(const char* text, lock_evs_group* group);
  *  - DAEMON_GONE: the daemon did not reply in time.
  *  - LIMIT: a limit was reached.
  *  - VERSION: the daemon's version is incompatible.
- *  - PROTOCOL: the daemon sent an invalid reply, or is too old to support groups.
+ *  - PROTOCOL: the daemon sent an invalid reply.
  *  - INVALID: the socket path is too long.
  *  - SYSTEM: the process is out of memory or file descriptors.
  */
@@ -321,10 +319,9 @@ LOCK_API int lock_evs_leave(lock_evs* evs, const lock_evs_group* groups, size_t 
  *
  * The errors are those of lock_evs_dispatch(), and:
  *  - IN_USE: this instance is already in the group, or has only just left it. Another member on the
- *    node with the same process id is an obstacle only below cluster format 12, or if it uses
- *    libcpg.
+ *    node with the same process id is an obstacle only if it uses libcpg.
  *  - LIMIT: a limit was reached.
- *  - VERSION: a daemon in the cluster is too old.
+ *  - VERSION: the node has no cluster yet.
  *  - INVALID: an argument is out of range.
  */
 LOCK_API int lock_evs_enter(lock_evs* evs, const lock_evs_group* group, const char* name);

@@ -162,8 +162,7 @@ LOCK_API int lock_fence_enter(lock_fence* fence, const char* lockspace, const vo
  * rightful holder with STALE once newer ranges have filled three quarters of that lock's records.
  * That holder continues by releasing its lock and acquiring it again, which gives it a new token.
  *
- * Making room, and the first use of a record for a range, each cost a second fdatasync(). Libraries
- * older than version 0.10.0 refuse a file with range records as damaged, and leave it unchanged.
+ * Making room, and the first use of a record for a range, each cost a second fdatasync().
  *
  * It returns the errors of lock_fence_enter(). INVALID also means that the range is empty or
  * reversed, and LIMIT that the fence is full and no lock has two ranges.

@@ -240,7 +240,8 @@ typedef struct lock_group_options {
  *  - PERMISSION: the user lacks permission.
  *  - DAEMON_GONE: the daemon did not reply in time.
  *  - LIMIT: a limit was reached.
- *  - VERSION: the daemon, the agent or the cluster format is too old.
+ *  - VERSION: the daemon is too old, the node has no cluster yet, or this member has a state and
+ *    another such member uses an outdated library.
  *  - IN_USE: a libcpg program on this node is in the group with the same process id.
  *  - PROTOCOL: the daemon sent an invalid reply.
  *  - INVALID: the name is empty or longer than 32 bytes, an option lacks a function that it
@@ -284,7 +285,8 @@ LOCK_API int lock_group_fd(lock_group* group);
  *  - TRANSFER: the member could not obtain or rank the state. If only absent members have the
  *    state, the advice names them.
  *  - PERMISSION: the user no longer has permission.
- *  - VERSION: the daemon or the cluster format is now too old.
+ *  - VERSION: the daemon is now too old, or this member has a state and another such member has
+ *    entered with an outdated library.
  *  - LIMIT: a limit was reached.
  *  - PROTOCOL: the daemon sent an invalid reply.
  *  - SYSTEM: the process is out of memory.

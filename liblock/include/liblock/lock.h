@@ -161,7 +161,7 @@ typedef struct lock_options {
    * quorum, instead of waiting for one. */
   int quorum_now;
 
-  int unused; /* Ignored, because older programs leave it uninitialised. */
+  int unused; /* Ignored, because programs may leave it uninitialised. */
 
   /* If nonzero, the library starts no background thread and renews locks only during its calls.
    * Setting LIBLOCK_NO_THREAD in the environment to anything but 0 does the same for all clients.
@@ -183,8 +183,7 @@ typedef struct lock_options {
    * by default, and a shorter lease is raised to that. The locks survive an outage of about the
    * lease minus three seconds. In return, others wait for the whole lease if this machine fails,
    * and a client with a longer lease than its node uses no cached locks. A lease above the
-   * cluster's lease_max_ms is refused (leases.md). Libraries before version 0.10.0 ignore this
-   * field. */
+   * cluster's lease_max_ms is refused (leases.md). */
   int64_t lease_ms;
 
   /* Like lease_ms, but the client accepts a shorter lease if the cluster allows no more. It is used
@@ -202,7 +201,7 @@ typedef struct lock_options {
  *  - NOT_QUORATE: the daemon has no quorum.
  *  - DAEMON_GONE: the daemon did not reply in time.
  *  - LIMIT: a limit was reached.
- *  - VERSION: the daemon's version is incompatible, or the cluster is too old for lease_ms.
+ *  - VERSION: the daemon's version is incompatible; lock_advice() gives the remedy.
  *  - PROTOCOL: the daemon sent an invalid reply.
  *  - INVALID: an option is out of range, or lease_ms exceeds the cluster's limit.
  *  - SYSTEM: the process is out of memory or file descriptors.

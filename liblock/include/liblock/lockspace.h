@@ -69,7 +69,6 @@ LOCK_API int lock_leave_lockspace_async(lock_client* client, const char* lockspa
  * Errors:
  *  - NOT_FOUND: no node has joined the lockspace.
  *  - PERMISSION: the user lacks permission.
- *  - INVALID: the cluster still has nodes older than version 0.10.0.
  *  - LOST: the session ended before the daemon replied.
  */
 LOCK_API int lock_chmod_lockspace(lock_client* client, const char* lockspace, unsigned permissions);
@@ -101,8 +100,7 @@ typedef struct lock_lockspace_info {
  * later call reports one of two results:
  *  - `recovered` is set. The locks have been released, and no program relies on them.
  *  - The node is back in `members`, in its old slot. Only its daemon or network was down, so its
- *    programs have kept their locks and there is nothing to recover. Below cluster format 3 (see
- *    `lockctl members`), `recovered` is set in this case too, although the locks are still held.
+ *    programs have kept their locks and there is nothing to recover.
  *
  * The callback runs in lock_dispatch(), after losses and before notifications. Only the last change
  * between two dispatches is reported, with all members that have failed and have not returned with

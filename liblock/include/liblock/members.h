@@ -1,6 +1,6 @@
 /* These functions list and change the members of a running cluster. Any client can call them. They
  * block for up to answer_timeout_ms, and return 0 or the same errors as the queries in
- * liblock/query.h. VERSION means that the daemon is too old to support them.
+ * liblock/query.h.
  */
 #ifndef LIBLOCK_MEMBERS_H
 #define LIBLOCK_MEMBERS_H

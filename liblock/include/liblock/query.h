@@ -93,7 +93,7 @@ typedef int lock_show_fn(const lock_show_item* item, void* arg);
 
 /* Lists all locks on one resource, starting with the granted ones. A free resource has none. A NULL
  * `lockspace` selects "default". Every lock that is held throughout the call is listed, and may be
- * listed again after a conversion. A daemon before version 0.11.0 can miss one if others change.
+ * listed again after a conversion.
  *
  * Errors:
  *  - PERMISSION: an access rule hides the locks from this user (docs/concepts/access-rules.md).

@@ -4,12 +4,8 @@
  * To lock a range, set `range` in lock_request. To change it, set `range` in lock_conversion. Both
  * are in liblock/request.h. Each range is a separate lock, which is never split or merged.
  *
- * A request with a range can fail with these errors, which lock_advice() explains:
- *  - INVALID: the range is empty or reversed, the flags do not allow a range, or the cluster still
- *    has nodes older than version 0.10.0.
- *  - VERSION: this node is older than version 0.10.0.
- *
- * Libraries before version 0.10.0 ignore the range, and lock the whole resource.
+ * A request fails with INVALID if its range is empty or reversed, or if the flags do not allow a
+ * range. lock_advice() gives the reason.
  */
 #ifndef LIBLOCK_RANGE_H
 #define LIBLOCK_RANGE_H

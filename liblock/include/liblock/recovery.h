@@ -10,8 +10,8 @@
  * Every call that takes a client can return:
  *  - NOT_QUORATE: the daemon has no quorum.
  *  - DAEMON_GONE: the daemon did not reply in time.
- *  - VERSION: this node is older than version 0.10.0.
- *  - INVALID: an argument is out of range, or another node is older than version 0.10.0.
+ *  - VERSION: the daemon's version is incompatible.
+ *  - INVALID: an argument is out of range.
  *  - FORKED: the handle belongs to the parent process.
  *  - PROTOCOL: the daemon sent an invalid reply.
  *  - SYSTEM: the process is out of memory or file descriptors.
@@ -49,7 +49,7 @@ LOCK_API int lock_retention(lock_client* client, const char* lockspace, lock_ret
 /* Closes the client as lock_close() does, and states that all work under its locks has stopped for
  * good, including the work under locks that it has lost. Their failures then need no fencing. The
  * call also works while the daemon is down. It states nothing about a session in which the client
- * has asked for a persistent lock, and has an effect only on a node, from cluster format 13 on. */
+ * has asked for a persistent lock, and has an effect only on a node. */
 LOCK_API void lock_close_stopped(lock_client* client);
 
 enum lock_failure_cause {

@@ -157,7 +157,7 @@ typedef struct lock_request {
    * notification and deadlock flags are allowed. A permit cannot be converted, or acquired with
    * lock_acquire_all(). */
   unsigned slots;
-  unsigned unused; /* Ignored, because older programs leave it uninitialised. */
+  unsigned unused; /* Ignored, because programs may leave it uninitialised. */
 
   const lock_range* range;            /* NULL selects the whole resource (liblock/range.h). */
   lock_range_notify_fn* notify_range; /* If set, it is called instead of `notify`. */
@@ -299,9 +299,8 @@ LOCK_API int lock_release_nowait(lock_client* client, const lock_grant* grant, u
  *
  * Errors:
  *  - LOST: the lock is not held.
- *  - INVALID: the lock is shared, has a range or is a permit of a semaphore, the time is 0 or above
- *    LOCK_KEEP_MS_MAX, or another node is older than 0.9.0.
- *  - VERSION: this node is older than 0.9.0.
+ *  - INVALID: the lock is shared, has a range or is a permit of a semaphore, or the time is 0 or
+ *    above LOCK_KEEP_MS_MAX.
  */
 LOCK_API int lock_keep(lock_client* client, const lock_grant* grant, unsigned duration_ms);
 LOCK_API int lock_keep_async(lock_client* client, const lock_grant* grant, unsigned duration_ms,
@@ -319,12 +318,7 @@ LOCK_API int lock_drop_orphans(lock_client* client, uint32_t node, uint32_t pid)
 LOCK_API int lock_drop_orphans_async(lock_client* client, uint32_t node, uint32_t pid,
                                      lock_done_fn* callback, void* arg);
 
-/* Releases orphans like lock_drop_orphans(), but only in one lockspace. If any other daemon in the
- * cluster is older than 0.3.0, the call drops them in all lockspaces.
- *
- * Errors:
- *  - VERSION: this daemon is older than 0.3.0.
- */
+/* Releases orphans like lock_drop_orphans(), but only in one lockspace. */
 LOCK_API int lock_drop_orphans_in(lock_client* client, const char* lockspace, uint32_t node,
                                   uint32_t pid);
 

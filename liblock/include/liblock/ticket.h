@@ -250,7 +250,7 @@ typedef struct lock_ticket_member_options {
   int rejoin;
   int shares_state; /* The program handles SAVE and LOAD items. */
   int ranks_state;  /* The program handles RANK items. */
-  int unused;       /* This is ignored, because older programs have padding here. */
+  int unused;       /* This is ignored, because programs may leave it uninitialised. */
   int stored;
   unsigned give_up_after_ms;
 } lock_ticket_member_options;

@@ -146,7 +146,7 @@ typedef int lock_watch_fn(lock_client* client, const lock_watch_event* event, vo
  *  - PERMISSION: the user lacks permission.
  *  - FORKED: the handle belongs to the parent process.
  *  - VERSION: the daemon's version is incompatible.
- *  - PROTOCOL: the daemon sent an invalid reply, or is too old to support watches.
+ *  - PROTOCOL: the daemon sent an invalid reply.
  *  - SYSTEM: the process is out of memory or file descriptors.
  */
 LOCK_API int lock_watch(lock_client* client, const lock_watch_options* options,

@@ -37,6 +37,7 @@ class Reload {
 
  private:
   base::Result<bool, Failure> step() {
+    if (Done supported = query_.check_format(); !supported) return supported;
     const auto info = query_.corosync_info();
     if (!info) return base::error(info.error());
     const auto members = query_.members();
