@@ -57,13 +57,13 @@ bool Address::is_name() const {
 }
 
 std::string to_string(const Address& address) {
-  const bool v6 = address.host.find(':') != std::string::npos;
+  const bool v6 = address.host.contains(':');
   return (v6 ? "[" + address.host + "]" : address.host) + ":" + std::to_string(address.port);
 }
 
 std::optional<Address> parse_address(std::string_view text) {
   // inet_pton() would ignore everything after a null character.
-  if (text.find('\0') != std::string_view::npos) return std::nullopt;
+  if (text.contains('\0')) return std::nullopt;
   const std::size_t colon = text.rfind(':');
   if (colon == std::string_view::npos || colon == 0) return std::nullopt;
   const std::string_view digits = text.substr(colon + 1);

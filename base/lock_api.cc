@@ -19,7 +19,7 @@ std::string CallerToken::digits() const {
 
 bool is_name_or_address(std::string_view text) {
   const Address address{std::string(text), kLockApiPort};
-  return text.size() <= kApiHostNameBytesMax && text.find('\0') == std::string_view::npos &&
+  return text.size() <= kApiHostNameBytesMax && !text.contains('\0') &&
          parse_address(to_string(address)) == address;
 }
 
@@ -29,7 +29,7 @@ const CallerToken* LockApi::find(const TokenHash& hash) const {
 }
 
 bool LockApi::has_caller(std::string_view name) const {
-  return std::ranges::count(tokens, name, &CallerToken::caller) > 0;
+  return std::ranges::contains(tokens, name, &CallerToken::caller);
 }
 
 std::size_t LockApi::list_bytes() const {
@@ -72,8 +72,9 @@ Result<LockApi, std::string> changed(LockApi api, const LockApiChange& change) {
     if (std::erase_if(api.authorities, is_dropped) > 0 && api.authorities.empty())
       return refuse("the lock API has only one authority; run \"lockctl callers authority add\"");
   }
-  if (change.new_authority && std::ranges::count(api.authorities, change.new_authority->certificate,
-                                                 &ApiAuthority::certificate) == 0) {
+  if (change.new_authority &&
+      !std::ranges::contains(api.authorities, change.new_authority->certificate,
+                             &ApiAuthority::certificate)) {
     if (api.authorities.size() == kApiAuthoritiesMax)
       return refuse("the lock API has two authorities; run \"lockctl callers authority switch\"");
     api.authorities.push_back(*change.new_authority);

@@ -160,7 +160,7 @@ cs_error_t Cfg::listen() {
   }
   // Who asks finds the listeners in the group, and this one is there with its view.
   return wait(lock,
-              [this] { return listens_as_ == 0 || std::ranges::count(in_view_, listens_as_) > 0; });
+              [this] { return listens_as_ == 0 || std::ranges::contains(in_view_, listens_as_); });
 }
 
 cs_error_t Cfg::stop_listening() {

@@ -25,7 +25,7 @@ cs_error_t check_new(const char* key) {
   const std::string_view name = key;
   const bool plain = std::all_of(name.begin(), name.end(), [](char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           std::string_view("._-/:").find(c) != std::string_view::npos;
+           std::string_view("._-/:").contains(c);
   });
   return plain && name.size() >= kKeyBytesMin && name.size() <= kKeyBytesMax ? CS_OK
                                                                              : CS_ERR_NAME_TOO_LONG;

@@ -236,8 +236,8 @@ void Handle::take_events() {
     if (const auto* votes = std::get_if<protocol::VoteState>(&event)) {
       // A witness that has just been removed is still in the ring, or is reported as leaving it.
       std::erase_if(witnesses_, [this](base::NodeId node) {
-        return std::ranges::count(ring_.members, node, &base::Processor::node) == 0 &&
-               std::ranges::count(departed_, node, &base::Processor::node) == 0;
+        return !std::ranges::contains(ring_.members, node, &base::Processor::node) &&
+               !std::ranges::contains(departed_, node, &base::Processor::node);
       });
       witnesses_.insert(votes->witnesses.begin(), votes->witnesses.end());
     }

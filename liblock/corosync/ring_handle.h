@@ -88,14 +88,14 @@ class RingHandle : public NodesHandle {
   void on(const protocol::EvsSettled&) {
     const NodeIds now = members();
     const auto was_there = [&](std::uint32_t node) {
-      return std::count(before_.begin(), before_.end(), node) > 0 && gone_.count(node) == 0;
+      return std::ranges::contains(before_, node) && gone_.count(node) == 0;
     };
     NodeIds joined;
     std::copy_if(now.begin(), now.end(), std::back_inserter(joined),
                  [&](std::uint32_t node) { return !was_there(node); });
     NodeIds left;
     std::copy_if(before_.begin(), before_.end(), std::back_inserter(left), [&](std::uint32_t node) {
-      return gone_.count(node) > 0 || std::count(now.begin(), now.end(), node) == 0;
+      return gone_.count(node) > 0 || !std::ranges::contains(now, node);
     });
     before_ = now;
     gone_.clear();

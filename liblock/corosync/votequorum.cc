@@ -89,7 +89,7 @@ void VoteQuorum::tell_quorum(bool quorate) {
     if (callbacks_.quorum == nullptr) return;
     std::vector<votequorum_node> nodes;
     for (const std::uint32_t node : without_witnesses(seen))
-      nodes.push_back({node, std::ranges::count(now, node) > 0 ? kMember : kDead});
+      nodes.push_back({node, std::ranges::contains(now, node) ? kMember : kDead});
     callbacks_.quorum(number, about, quorate ? 1 : 0, static_cast<std::uint32_t>(nodes.size()),
                       nodes.data());
   });

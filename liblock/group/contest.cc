@@ -54,7 +54,7 @@ void Contest::on_decide(const Message& message) {
 }
 
 void Contest::on_view(const View& view) {
-  if (winner_ && std::ranges::count(view.left, winner_->donor, &Peer::id) > 0)
+  if (winner_ && std::ranges::contains(view.left, winner_->donor, &Peer::id))
     has_lost_donor_ = true;
   if (!is_open() || !is_key_view(view)) return;
   is_abandoned_ = true;

@@ -348,7 +348,7 @@ struct ConfirmFencing {
   std::uint64_t ticket = 0;
 
   const base::Feature* feature() const {
-    const bool names_instance = agent.find(base::kInstanceSeparator) != std::string::npos;
+    const bool names_instance = agent.contains(base::kInstanceSeparator);
     return names_instance ? &base::feature::instance_fencing : &base::feature::retention;
   }
 

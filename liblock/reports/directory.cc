@@ -84,7 +84,7 @@ std::string program_text(const std::string& command, const Identity& identity) {
 }
 
 bool is_through_agent(const protocol::Status& status) {
-  return std::ranges::count(status.counters, "asked_through_agent", &protocol::Counter::name) > 0;
+  return std::ranges::contains(status.counters, "asked_through_agent", &protocol::Counter::name);
 }
 
 }  // namespace liblock::reports

@@ -49,8 +49,7 @@ int exit_code_of(int error) {
 std::string socket_fault(const std::string& path) {
   constexpr std::size_t kPathMax = sizeof(sockaddr_un::sun_path) - 1;
   // Several, with ':' between them.
-  if (path.find(':') != std::string::npos)
-    return "all of these sockets were tried. Is lockd running?";
+  if (path.contains(':')) return "all of these sockets were tried. Is lockd running?";
   if (path.size() > kPathMax) {
     return "a socket path can have at most " + std::to_string(kPathMax) +
            " bytes, but this one has " + std::to_string(path.size());

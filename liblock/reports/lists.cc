@@ -82,7 +82,7 @@ std::vector<ListedLockspace> listed_lockspaces(const LockspaceList& list) {
     std::string names;
     for (const protocol::NodeName& one : list.names.names) {
       const auto is_in = [&](const std::vector<protocol::LockspaceMember>& members) {
-        return std::ranges::count(members, one.node, &protocol::LockspaceMember::node) != 0;
+        return std::ranges::contains(members, one.node, &protocol::LockspaceMember::node);
       };
       if (is_in(item.state.members) || is_in(item.state.failed))
         names += (names.empty() ? "" : " ") + base::to_string(one.node) + "=" + one.name;

@@ -181,7 +181,7 @@ Showing narrowed(Showing showing, const base::Range& range) {
   std::erase_if(showing.locks, [&](const ShownLock& lock) { return !lock.touches(range); });
   std::erase_if(showing.failures, [&](const ShownFailure& one) {
     return !one.is_cold_start() &&
-           std::ranges::count(showing.locks, one.id, &ShownLock::session) == 0;
+           !std::ranges::contains(showing.locks, one.id, &ShownLock::session);
   });
   return showing;
 }

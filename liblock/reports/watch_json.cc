@@ -170,7 +170,7 @@ protocol::WatchEvents watch_events(const std::vector<std::string>& words) {
   if (words.empty()) return protocol::kAllWatchEvents;
   protocol::WatchEvents events = 0;
   for (std::size_t i = 0; i < watch_words().size(); ++i) {
-    const bool asked = std::ranges::find(words, watch_words()[i]) != words.end();
+    const bool asked = std::ranges::contains(words, watch_words()[i]);
     if (asked) events |= bit_of(static_cast<WatchedEvent>(i));
   }
   return events;

@@ -90,7 +90,7 @@ class CursorReader {
     } else if (next_.command && (*next_.command < place_ || begins_text)) {
       cursor_.kind = Kind::command;
       cursor_.command = *next_.command;
-    } else if (!begins_text && typed.starts_with("--") && typed.find('=') != std::string::npos) {
+    } else if (!begins_text && typed.starts_with("--") && typed.contains('=')) {
       read_value_behind_equals();
     } else if (!begins_text && !typed.empty()) {
       add_options();
@@ -149,7 +149,7 @@ class CursorReader {
 
   void read_names(const CLI::Option& option) {
     const char delimiter = option.get_delimiter();
-    if (delimiter != '\0' && cursor_.typed.find(delimiter) != std::string::npos) {
+    if (delimiter != '\0' && cursor_.typed.contains(delimiter)) {
       const std::size_t length = cursor_.typed.rfind(delimiter) + 1;
       cursor_.kept += cursor_.typed.substr(0, length);
       cursor_.typed.erase(0, length);
@@ -176,7 +176,7 @@ Cursor read_cursor(CLI::App& app, std::span<const char* const> words) {
 namespace {
 
 bool is_in(char character, std::string_view set) {
-  return set.find(character) != std::string_view::npos;
+  return set.contains(character);
 }
 
 // Means itself wherever it stands in a word; so do all bytes of characters that are not ASCII.

@@ -70,7 +70,7 @@ BanReport report_ban(const MembersChanged& change, const std::string& typed,
 BanReport report_unban(const MembersChanged& change, const std::string& typed,
                        const std::vector<base::AgentBan>& before) {
   BanReport report{change};
-  if (std::ranges::count(before, typed, &base::AgentBan::name) > 0) return report;
+  if (std::ranges::contains(before, typed, &base::AgentBan::name)) return report;
   std::vector<std::string> names(before.size());
   std::ranges::transform(before, names.begin(), &base::AgentBan::name);
   report.suggestion = nearest_agent(typed, names);

@@ -80,7 +80,7 @@ AdminReport report_on_give_up(const std::vector<ListedCopy>& wanted,
                               const std::vector<ListedCopy>& now) {
   AdminReport report{false, {}, {{"given_up", Json::array()}}};
   for (const ListedCopy& one : wanted) {
-    if (std::ranges::find(now, one.copy, &ListedCopy::copy) != now.end()) {
+    if (std::ranges::contains(now, one.copy, &ListedCopy::copy)) {
       report.lines.push_back("The " + copy_in_words(one) + " has returned.");
       continue;
     }
@@ -123,7 +123,7 @@ AdminResult give_up_copies(Query& query, const GiveUpOptions& options) {
   if (answer->outcome == protocol::ChangeOutcome::refused)
     return base::error(Failure{kBusy, "refused: " + answer->text});
   const auto remains = [&](const ListedCopy& one) {
-    return is_away(one) && std::ranges::find(*wanted, one.copy, &ListedCopy::copy) != wanted->end();
+    return is_away(one) && std::ranges::contains(*wanted, one.copy, &ListedCopy::copy);
   };
   const Polling polling(options.wait);
   do {

@@ -83,7 +83,7 @@ std::string reason_of(const std::vector<lock_barrier_use>& uses) {
               " at node " + std::to_string(use.node);
   }
   const bool barriers =
-      std::ranges::find(uses, LOCK_BARRIER_LIMIT_BARRIERS, &lock_barrier_use::limit) != uses.end();
+      std::ranges::contains(uses, LOCK_BARRIER_LIMIT_BARRIERS, &lock_barrier_use::limit);
   return reason + (barriers ? ". Delete unused barriers (\"lockctl ls --barriers\" shows their "
                               "owners), or ask that user to do so"
                             : ". Try again when other participants have been released, or ask that "

@@ -68,7 +68,7 @@ std::string help_of(const CLI::App& verb) {
 
 const char* heading_of(const std::string& command) {
   const auto is_among = [&](std::initializer_list<std::string_view> names) {
-    return std::ranges::count(names, std::string_view(command)) != 0;
+    return std::ranges::contains(names, std::string_view(command));
   };
   if (is_among({"run", "elect", "leader", "lock", "convert", "unlock", "held", "barrier", "groups",
                 "evs"}))

@@ -57,7 +57,7 @@ void close_all_except(std::vector<int> kept) {
   for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", ignored))
     open_files.push_back(std::stoi(entry.path().filename()));
   for (const int fd : open_files) {
-    if (std::ranges::count(kept, fd) == 0) ::close(fd);
+    if (!std::ranges::contains(kept, fd)) ::close(fd);
   }
 }
 

@@ -61,7 +61,7 @@ constexpr Synonym kOptions[] = {
 std::string near(std::string_view typed, std::span<const Synonym> synonyms,
                  const std::vector<std::string>& known) {
   for (const Synonym& synonym : synonyms) {
-    if (synonym.theirs == typed && std::ranges::find(known, synonym.ours) != known.end()) {
+    if (synonym.theirs == typed && std::ranges::contains(known, synonym.ours)) {
       return std::string(synonym.ours);
     }
   }
@@ -192,7 +192,7 @@ class Reader {
   bool next_is_verb(const std::string& word, const CLI::Option* argument) const {
     const std::vector<std::string> known = subcommands(*typed_.verb);
     if (argument == nullptr) return !known.empty();
-    return !only_text_ && argument->count() == 0 && std::ranges::find(known, word) != known.end();
+    return !only_text_ && argument->count() == 0 && std::ranges::contains(known, word);
   }
 
   Done read_verb(const std::string& word) {

@@ -69,7 +69,7 @@ class Configuration {
 
  private:
   static bool is_listed(const std::vector<ClusterNode>& nodes, std::uint32_t id) {
-    return std::ranges::count(nodes, id, &ClusterNode::id) > 0;
+    return std::ranges::contains(nodes, id, &ClusterNode::id);
   }
 
   // pcs can give a cluster a new key or a new cluster_uuid. Only a new cluster has both.

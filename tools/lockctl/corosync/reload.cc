@@ -37,7 +37,7 @@ class Reload {
 
  private:
   base::Result<bool, Failure> step() {
-    if (Done supported = query_.check_format(); !supported) return supported;
+    if (Done supported = query_.check_format(); !supported) return base::error(supported.error());
     const auto info = query_.corosync_info();
     if (!info) return base::error(info.error());
     const auto members = query_.members();

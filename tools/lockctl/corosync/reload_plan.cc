@@ -40,7 +40,7 @@ base::Result<std::vector<ChangeMembersOptions>, std::string> plan_reload(
   std::vector<ChangeMembersOptions> changes;
   // Removals come first, because they free names and addresses, and only strengthen the majority.
   for (const ClusterNode& member : members) {
-    if (member.witness || std::ranges::count(listed, member.id, &ClusterNode::id) > 0) continue;
+    if (member.witness || std::ranges::contains(listed, member.id, &ClusterNode::id)) continue;
     if (running.contains(member.id)) {
       return base::error("the file does not list node " + std::to_string(member.id) +
                          ", which is running. Stop that node first; or, if the file is out of "

@@ -88,7 +88,7 @@ class AgreementChecks : public Checks {
     } else if (authorities.size() == 1 && !without.empty()) {
       const Nodes& with = authorities.begin()->second;
       const protocol::NodeId source =
-          std::ranges::count(with, status_.node) != 0 ? status_.node : with.front();
+          std::ranges::contains(with, status_.node) ? status_.node : with.front();
       warn("certificates",
            "agents can connect to " + listed(with) + ", but not to " + listed(without),
            with_all_members({"run ", cure::enable_agents(source, seen_.folder),
@@ -123,8 +123,8 @@ class AgreementChecks : public Checks {
 
   // The commands that change secrets are refused unless they reach every member.
   Remedy with_all_members(const Remedy& remedy) const {
-    const bool any_absent = std::ranges::count(seen_.unchecked, UncheckedNode::Reason::absent,
-                                               &UncheckedNode::reason) != 0;
+    const bool any_absent = std::ranges::contains(seen_.unchecked, UncheckedNode::Reason::absent,
+                                                  &UncheckedNode::reason);
     return status_.primary && !any_absent ? remedy : Remedy("bring all members back first");
   }
 };

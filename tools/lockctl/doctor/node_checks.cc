@@ -27,7 +27,7 @@ class NodeChecks : public Checks {
 
   void run() {
     std::vector<InspectedNode> nodes = seen_.inspected;
-    if (std::ranges::count(nodes, status_.node, &InspectedNode::id) == 0)
+    if (!std::ranges::contains(nodes, status_.node, &InspectedNode::id))
       nodes.push_back(public_facts());
     for (const InspectedNode& node : nodes) {
       for (const lockd::StartObstacle& obstacle : node.facts.obstacles) report(node, obstacle);
@@ -307,7 +307,7 @@ class NodeChecks : public Checks {
   }
 
   bool is_inspected(protocol::NodeId node) const {
-    return std::ranges::count(seen_.inspected, node, &InspectedNode::id) != 0;
+    return std::ranges::contains(seen_.inspected, node, &InspectedNode::id);
   }
 
   std::set<std::pair<protocol::NodeId, protocol::NodeId>> lossy_links_;  // Both ends report each.

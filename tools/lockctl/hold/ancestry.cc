@@ -38,7 +38,7 @@ bool is_line_of(std::string_view word, std::string_view name) {
   // Variables may be set for it.
   for (std::size_t blank = 0; (blank = word.find(' ')) != std::string_view::npos;) {
     const std::string_view first = word.substr(0, blank);
-    if (first.find('=') == std::string_view::npos) return file_name(first) == name;
+    if (!first.contains('=')) return file_name(first) == name;
     word.remove_prefix(blank + 1);
   }
   return false;
@@ -59,7 +59,7 @@ bool runs(const Process& process, const Process& command) {
 }
 
 bool only_starts_commands(const Process& process, const Process& child) {
-  return child.session == child.pid && std::ranges::count(kSessionStarters, program(process)) != 0;
+  return child.session == child.pid && std::ranges::contains(kSessionStarters, program(process));
 }
 
 // make runs each line of a recipe by a shell of its own: sh -c LINE.

@@ -50,7 +50,7 @@ KeeperFolders keeper_folders(const HoldPlace& place) {
   std::vector<std::string> shared = {"/tmp", "/dev/shm"};
   std::error_code error;
   const std::string beside = std::filesystem::absolute(place.socket, error).parent_path();
-  if (!error && std::ranges::count(shared, beside) == 0) shared.push_back(beside);
+  if (!error && !std::ranges::contains(shared, beside)) shared.push_back(beside);
   return KeeperFolders(std::move(shared));
 }
 

@@ -49,7 +49,7 @@ bool writes(base::LockMode from, base::LockMode to) {
 // The terminal and the pipes of the shell are not ours to keep, nor is its folder, unless a path
 // begins there.
 void detach(const std::string& socket, std::vector<int> keep) {
-  const bool absolute = socket.starts_with('/') && socket.find(":") == std::string::npos;
+  const bool absolute = socket.starts_with('/') && !socket.contains(":");
   if (absolute && ::chdir("/") != 0) return;
   const int nowhere = ::open("/dev/null", O_RDWR);
   for (const int fd : {0, 1, 2}) ::dup2(nowhere, fd);

@@ -295,7 +295,7 @@ std::vector<std::string> of_logins() {
   const char* given = std::getenv("XDG_RUNTIME_DIR");
   if (given != nullptr && *given == '/') found.push_back(std::string(given) + "/lockctl");
   const std::string usual = "/run/user/" + std::to_string(::geteuid()) + "/lockctl";
-  if (std::ranges::count(found, usual) == 0) found.push_back(usual);
+  if (!std::ranges::contains(found, usual)) found.push_back(usual);
   return found;
 }
 

@@ -42,7 +42,7 @@ int program_error(const std::string& path) {
 }  // namespace
 
 int predict_exec_error(const std::string& program) {
-  if (program.empty() || program.find('/') != std::string::npos) return program_error(program);
+  if (program.empty() || program.contains('/')) return program_error(program);
   const char* search_path = std::getenv("PATH");
   std::istringstream folders(
       std::string(search_path != nullptr ? search_path : "/usr/local/bin:/bin:/usr/bin") + ":");

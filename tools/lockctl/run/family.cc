@@ -107,15 +107,14 @@ std::vector<pid_t> Family::stop(pid_t group) const {
   std::vector<Descendant> stopped;
   for (int walks = 0; walks < kWalksMax; ++walks) {
     std::vector<Descendant> fresh = descendants();
-    std::erase_if(fresh, [&](const Descendant& process) {
-      return std::ranges::find(stopped, process) != stopped.end();
-    });
+    std::erase_if(
+        fresh, [&](const Descendant& process) { return std::ranges::contains(stopped, process); });
     if (fresh.empty()) break;
     send_signal(fresh, SIGSTOP);
     take_other_users(cgroup_, fresh);
     for (const Descendant& process : fresh) {
       stopped.push_back(process);
-      if (std::ranges::find(groups, process.group) == groups.end()) groups.push_back(process.group);
+      if (!std::ranges::contains(groups, process.group)) groups.push_back(process.group);
     }
   }
   return groups;

@@ -28,7 +28,7 @@ constexpr base::Duration kRestGraceMin = std::chrono::seconds(10);
 constexpr base::Duration kRestPollInterval = std::chrono::milliseconds(100);
 
 bool asks_to_end(int signal) {
-  return std::ranges::find(Signals::kToEnd, signal) != Signals::kToEnd.end();
+  return std::ranges::contains(Signals::kToEnd, signal);
 }
 
 }  // namespace
