@@ -1,4 +1,6 @@
 #include <doctest/doctest.h>
+#include <liblock/evs.h>
+#include <liblock/group.h>
 #include <liblock/lock.h>
 #include <liblock/members.h>
 #include <liblock/query.h>
@@ -6,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
@@ -106,6 +109,42 @@ TEST_CASE("sockets that can not be are refused") {
   CHECK(try_connect("/a:" + std::string(200, 'b'), 1) == LOCK_ERROR_INVALID);
   CHECK(try_connect("/1:/2:/3:/4:/5:/6:/7:/8", 1) == LOCK_ERROR_NO_DAEMON);
   CHECK(try_connect("/1:/2:/3:/4:/5:/6:/7:/8:/9", 1) == LOCK_ERROR_INVALID);
+}
+
+TEST_CASE("every kind of connection refuses a daemon before 0.11.0, and gives the remedy") {
+  FakeDaemon daemon;
+  daemon.version = base::kOldestProtocolVersion - 1;
+  std::array<char, 512> advice{};
+  SUBCASE("a session") {
+    CHECK(try_connect(daemon.path(), 10'000) == LOCK_ERROR_VERSION);
+    lock_advice(nullptr, advice.data(), advice.size());
+  }
+  SUBCASE("a query connection") {
+    lock_options options = options_for(daemon.path(), 10'000);
+    options.query_only = 1;
+    lock_client* client = nullptr;
+    CHECK(lock_connect(&options, &client) == LOCK_ERROR_VERSION);
+    lock_advice(nullptr, advice.data(), advice.size());
+  }
+  SUBCASE("an EVS instance") {
+    lock_evs_options options{};
+    options.size = sizeof options;
+    options.socket_path = daemon.path().c_str();
+    options.answer_timeout_ms = 10'000;
+    lock_evs* evs = nullptr;
+    CHECK(lock_evs_open(&options, &evs) == LOCK_ERROR_VERSION);
+    lock_evs_advice(nullptr, advice.data(), advice.size());
+  }
+  SUBCASE("a member of a group") {
+    lock_group_options options{};
+    options.size = sizeof options;
+    options.socket_path = daemon.path().c_str();
+    options.answer_timeout_ms = 10'000;
+    lock_group* group = nullptr;
+    CHECK(lock_group_enter("store", &options, &group) == LOCK_ERROR_VERSION);
+    lock_group_advice(advice.data(), advice.size());
+  }
+  CHECK(std::string_view(advice.data()).contains("update lockd to version 0.11.0 or later"));
 }
 
 TEST_CASE("a refusal comes with its advice") {

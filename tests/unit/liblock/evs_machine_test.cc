@@ -174,6 +174,26 @@ TEST_CASE("an instance is open when it has been welcomed and told the configurat
   CHECK(is<EvsConfiguration>(wire.machine.next_event()));
 }
 
+TEST_CASE("an instance and a query connection refuse a daemon before protocol 12") {
+  constexpr base::ProtocolVersion kOld = base::kOldestProtocolVersion - 1;
+  protocol::EvsWelcome of_instance;
+  protocol::Welcome of_query;
+  of_instance.version = of_query.version = kOld;
+  for (const auto kind : {protocol::HelloKind::evs, protocol::HelloKind::query}) {
+    EvsMachine machine({}, "a test", kind);
+    machine.handle_connected({});
+    base::Buffer bytes;
+    protocol::encode(kind == protocol::HelloKind::evs ? protocol::Response(of_instance) : of_query,
+                     bytes);
+    protocol::encode(protocol::Response(EvsConfiguration{}), bytes);
+    machine.handle_bytes(bytes);
+    CHECK_FALSE(machine.open());
+    REQUIRE(machine.end());
+    CHECK(machine.end()->refusal == protocol::Refusal::version);
+    CHECK(machine.end()->advice.contains("update lockd to version 0.11.0 or later"));
+  }
+}
+
 TEST_CASE("events come in the order of the stream") {
   EvsWire wire;
   wire.open();

@@ -201,11 +201,17 @@ void FakeDaemon::welcome(Peer& peer) {
     peer.greeting.reset();
     return;
   }
+  if (hello.kind == HelloKind::evs) {  // Instances get no further than this.
+    say(peer, EvsWelcome{version, {}});
+    peer.greeting.reset();
+    return;
+  }
   if (hello.kind != HelloKind::query && !primary) {
     say(peer, State{false, 0, note(peer)});
     return;
   }
   Welcome welcome;
+  welcome.version = version;
   welcome.node = NodeId{1};
   welcome.lease = base::Duration(lease_ns.load());
   welcome.primary = primary;

@@ -77,6 +77,7 @@ class FakeDaemon {
   std::atomic<std::int64_t> lease_ns{2'000'000'000};
   std::atomic<bool> garbage{false};  // Answers a Hello with something else.
   std::atomic<int> refuse{0};        // A Refusal in place of Welcome.
+  std::atomic<base::ProtocolVersion> version{base::kNewestProtocolVersion};
 
   // The session of every client is gone from the table.
   void forget_sessions();

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <map>
-#include <set>
 
 #include "lockd/state/group_copies.h"
 #include "tests/unit/liblock/group_member_fixture.h"
@@ -19,7 +18,7 @@ class GrantingGroup : public IdealGroup {
   std::uint64_t generation() const { return generation_; }
 
   lockd::GroupCopies table;
-  std::set<const Program*> old_libraries;
+  bool has_outdated_member = false;  // Views then do not use grants.
   std::map<const Program*, CopyStatus> statuses;
   bool holds_claims = false;
   bool has_table = true;
@@ -27,10 +26,7 @@ class GrantingGroup : public IdealGroup {
  private:
   using Outcome = GrantVerdict::Outcome;
 
-  bool uses_grants(const Programs& members) const override {
-    return std::ranges::none_of(members,
-                                [this](const Program* one) { return old_libraries.contains(one); });
-  }
+  bool uses_grants() const override { return !has_outdated_member; }
 
   void on_entry(Program& program) override {
     ++copies_.try_emplace(&program, base::CopyId{copies_.size() + 1}).first->second.connection;

@@ -1,6 +1,7 @@
 // The library's rules in docs/internals/group-grants.md.
 #include <doctest/doctest.h>
 
+#include "liblock/group/contest.h"
 #include "liblock/group/control.h"
 #include "liblock/group/event_queue.h"
 #include "tests/unit/liblock/group_grants_fixture.h"
@@ -562,20 +563,44 @@ TEST_CASE("a queue stores only the differences between large views") {
   CHECK(queue.bytes() == 0);
 }
 
-TEST_CASE_FIXTURE(Keepers, "writes beside an old library win over an older granted state") {
-  disconnect(a);
-  old_libraries.insert(&b);
-  form_ring({&b}, true);
-  table = {};
-  b.send("x");
+TEST_CASE_FIXTURE(Keepers, "a member with a state ends in a view without grants") {
+  Program& client = add(&a, {});
+  holds_claims = true;
+  form_ring({&a, &b, &client}, true);
   run();
-  disconnect(b);
-  old_libraries.clear();
-  enter(a, nullptr);
-  enter(b, &a);
-  run(kTimeout);
-  CHECK(a.state == text + "x");
-  CHECK(table.entries() == 2);
+  a.member.handle(now(), foreign_write("x"));
+  has_outdated_member = true;
+  Program& newcomer = add(&a);
+  run();
+  for (const Program* one : {&a, &b, &newcomer}) {
+    CHECK(one->member.end() == Error::outdated_group);
+    CHECK(confirmed(*one).empty());
+    for (const ViewPtr& view : one->all<ViewPtr>()) CHECK(view->uses_grants);
+  }
+  client.send("y");
+  run();
+  CHECK(!client.member.end());
+  CHECK(client.all<Message>().size() == 1);
+}
+
+// A member of version 0.11.0 keeps its state in a view without grants, and bids with it later.
+TEST_CASE("writes from a view without grants win over an older granted state") {
+  View view;
+  for (const std::uint64_t number : {1U, 2U})
+    view.members.push_back({{{}, number}, 1, "", MemberRole::rejoiner});
+  Bid granted{view.id, Copy::outdated, 0, {}, {}, {}};
+  granted.lineage.position.generation = 7;
+  granted.history.quorate_epoch = 5;
+  const auto winner_against_epoch = [&](std::uint64_t epoch) {
+    Bid legacy{view.id, Copy::outdated, 0, {}, {}, {}};
+    legacy.history.quorate_epoch = legacy.lineage.legacy_epoch = epoch;
+    Contest contest(std::make_shared<const View>(view));
+    contest.on_bid({view.members[0].id, false, false, false, true, {}}, granted);
+    contest.on_bid({view.members[1].id, false, false, false, true, {}}, legacy);
+    return contest.winner().value().donor.number;
+  };
+  CHECK(winner_against_epoch(6) == 2);
+  CHECK(winner_against_epoch(4) == 1);
 }
 
 }  // namespace

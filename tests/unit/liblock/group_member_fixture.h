@@ -150,7 +150,7 @@ class IdealGroup {
 
  protected:
   // The subclass has the table. serve() returns whether anything happened.
-  virtual bool uses_grants(const Programs&) const = 0;
+  virtual bool uses_grants() const = 0;
   virtual void on_entry(Program&) = 0;
   virtual bool serve(Program&) = 0;
 
@@ -169,7 +169,7 @@ class IdealGroup {
         {{1, base::NodeId{1}, 0}, ++last_number_}, cause, epoch != 0, epoch, false, {}, {}, {}, {}};
     if (cause == ViewCause::ring) ++ring_;
     shared.id.configuration.sequence = ring_;
-    shared.uses_grants = uses_grants(members);
+    shared.uses_grants = uses_grants();
     std::map<ViewId, std::uint32_t> sides;
     for (Program* one : members) {
       const auto next = static_cast<std::uint32_t>(sides.size());

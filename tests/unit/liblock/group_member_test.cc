@@ -248,7 +248,7 @@ TEST_CASE_FIXTURE(Pair, "a merge that breaks up before the choice gives the old 
   CHECK(a.state == text + "b");
 }
 
-TEST_CASE_FIXTURE(Pair, "the sides of a merge choose again if the only offer has left") {
+TEST_CASE_FIXTURE(Pair, "the sides of a merge choose again if the only bidder has left") {
   Program& c = add(&a);
   run();
   form_ring({&a}, false);
@@ -452,12 +452,27 @@ TEST_CASE_FIXTURE(Pair, "a member leaves only after its messages") {
   CHECK(a.events.empty());
 }
 
+TEST_CASE("control messages have the kinds that version 0.11.0 gives them") {
+  const std::vector<Control> in_order = {Decide{}, Retry{},   Credit{}, Chunk{},
+                                         Abort{},  Resume{},  Bid{},    Accept{},
+                                         Appeal{}, Granted{}, Refused{}};
+  for (std::size_t i = 0; i < in_order.size(); ++i) {
+    base::Buffer bytes = encode_control(in_order[i]);
+    CHECK(std::to_integer<std::size_t>(bytes.at(0)) == i + 1);
+    CHECK(decode_control(bytes).value().index() == in_order[i].index());
+    for (const std::byte unknown : {std::byte{0}, std::byte{12}}) {
+      bytes[0] = unknown;
+      CHECK(!decode_control(bytes));
+    }
+  }
+}
+
 TEST_CASE_FIXTURE(Pair, "damaged control messages are counted and leave a current state alone") {
   base::Random random(1);
   const ViewId id = a.view->id;
   for (int i = 0; i < 500; ++i) {
     for (const Control& control :
-         std::vector<Control>{Offer{id, Copy::current, 9, {}}, Decide{id}, Credit{id},
+         std::vector<Control>{Bid{id, Copy::current, 9, {}, {}, {}}, Decide{id}, Credit{id},
                               Chunk{id, 0, true, {}}, Abort{id}, Resume{id}}) {
       base::Buffer bytes = encode_control(control);
       bytes[random.below(bytes.size())] = static_cast<std::byte>(random.below(256));

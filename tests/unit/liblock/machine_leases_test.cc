@@ -54,20 +54,45 @@ TEST_CASE("a lease that the cluster refuses disables the client") {
   CHECK(wire.only_event<Disabled>().advice == "raise lease_max_ms");
 }
 
-TEST_CASE("an older daemon never shortens a lease silently [safety rule 92]") {
-  const auto is_accepted = [](const ClientConfig& config, std::uint16_t version) {
+TEST_CASE("a client refuses a daemon before protocol 12, and sends it no request") {
+  for (const bool query_only : {false, true}) {
+    ClientConfig config;
+    config.query_only = query_only;
     Wire wire(config);
+    REQUIRE(wire.machine.query(wire.now, protocol::StatusQuery{}).has_value());
     wire.connect();
-    wire.welcome(false, 7, version);
-    if (version >= base::feature::client_margin.version) wire.say(protocol::Margin{200ms});
-    CHECK(wire.machine.ready() == wire.all_events<Disabled>().empty());
-    return wire.machine.ready();
-  };
-  for (const std::uint16_t version : {std::uint16_t{1}, std::uint16_t{10}}) {
-    CHECK(is_accepted(with_lease(2s), version));
-    CHECK(is_accepted(with_lease(15s, true), version));
-    CHECK_FALSE(is_accepted(with_lease(3s), version));
+    wire.clear();
+    wire.welcome(false, 7, base::kOldestProtocolVersion - 1);
+    const auto disabled = wire.only_event<Disabled>();
+    CHECK(disabled.refusal == protocol::Refusal::version);
+    CHECK(disabled.advice.contains("client protocol 11"));
+    CHECK(disabled.advice.contains("update lockd to version 0.11.0 or later"));
+    CHECK(wire.sent.empty());
+    CHECK_FALSE(wire.machine.ready());
+    CHECK_FALSE(wire.machine.wants_connection());
   }
+}
+
+TEST_CASE("a daemon that was downgraded too far extends no lock, and frees none early") {
+  Wire wire;
+  wire.open();
+  const RequestId lock = wire.hold("a", 5);
+  wire.disconnect();
+  wire.reconnect();
+  const Duration left = wire.machine.valid_for(wire.now, lock);
+  wire.clear();
+  wire.welcome(true, 7, base::kOldestProtocolVersion - 1);
+  CHECK(wire.only_event<Disabled>().refusal == protocol::Refusal::version);
+  CHECK(wire.machine.valid_for(wire.now, lock) == left);
+  // The daemon would take the end of the connection for the end of the session.
+  for (const Duration time : {left, kMargin}) {
+    CHECK(wire.machine.wants_connection());
+    wire.pass(time);
+    wire.tick();
+  }
+  CHECK(wire.all_events<GrantLost>().size() == 1);
+  CHECK(wire.sent.empty());
+  CHECK_FALSE(wire.machine.wants_connection());
 }
 
 TEST_CASE("a client near its deadline repeats a keep-alive that brought no time") {
@@ -117,19 +142,15 @@ TEST_CASE("a revoked lock is held until its deadline, and the program learns the
   CHECK(revoked.grants == std::vector{lock});
 }
 
-TEST_CASE("a client reports a lost lock, even after a reconnect, unless its daemon is older") {
-  for (const std::uint16_t version : {std::uint16_t{10}, base::kNewestProtocolVersion}) {
-    Wire wire;
-    wire.open();
-    const RequestId lock = wire.hold("a", 5);
-    wire.disconnect();
-    wire.pass(kLease);
-    wire.reconnect();
-    wire.welcome(true, 7, version);
-    const auto reports = wire.all_sent<protocol::LocksLost>();
-    REQUIRE(reports.size() == (version == 10 ? 0 : 1));
-    if (version != 10) CHECK(reports[0] == protocol::LocksLost{1, {lock}});
-  }
+TEST_CASE("a client reports a lost lock, even after a reconnect") {
+  Wire wire;
+  wire.open();
+  const RequestId lock = wire.hold("a", 5);
+  wire.disconnect();
+  wire.pass(kLease);
+  wire.reconnect();
+  wire.welcome(true);
+  CHECK(wire.only_sent<protocol::LocksLost>() == protocol::LocksLost{1, {lock}});
 }
 
 }  // namespace

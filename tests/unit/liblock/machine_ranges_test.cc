@@ -39,18 +39,10 @@ TEST_CASE("requests that the wire cannot express are refused") {
   CHECK(wire.machine.acquire(wire.now, permit).error() == CallError::invalid);
 }
 
-TEST_CASE("an old daemon is sent no range, and the lock survives the refused conversion") {
+TEST_CASE("a conversion leaves out a range that does not change") {
   Wire wire;
-  wire.connect();
-  wire.welcome(false, 7, base::feature::ranges.version - 1);
+  wire.open();
   const RequestId lock = wire.hold("file", 1);
-  REQUIRE(wire.machine.acquire(wire.now, range_request({0, 1})).has_value());
-  REQUIRE(
-      wire.machine.convert(wire.now, lock, {Mode::ex, 0, 0, {}, base::Range{0, 1}}).has_value());
-  wire.drain();
-  CHECK(wire.sent.empty());
-  CHECK(wire.all_events<Failed>().at(0).failure == Failure::too_old);
-  CHECK(wire.all_events<ConversionFailed>().at(0).failure == Failure::too_old);
   REQUIRE(wire.machine.convert(wire.now, lock, {Mode::pr, 0, 0, {}, base::Range{}}).has_value());
   wire.drain();
   CHECK_FALSE(wire.only_sent<protocol::Convert>().grown());

@@ -5,10 +5,9 @@ namespace liblock_test {
 namespace {
 
 struct LosingWire : Wire {
-  explicit LosingWire(std::uint16_t version = base::kNewestProtocolVersion) {
+  LosingWire() {
     connect();
-    welcome(false, 7, version);
-    say(protocol::Margin{100ms});
+    welcome();
   }
 
   void advance(Duration time) {
@@ -38,14 +37,12 @@ struct LosingWire : Wire {
 };
 
 TEST_CASE("the release of a lost lock and the close before its answer say so [safety rule 102]") {
-  for (const bool is_old : {false, true}) {
-    LosingWire wire(static_cast<std::uint16_t>(base::feature::retention.version - is_old));
-    wire.hold("a", 1);
-    wire.reach_deadline();
-    wire.end_margin();
-    CHECK(wire.release_says_lost() == !is_old);
-    CHECK(wire.close_says_lost() == !is_old);
-  }
+  LosingWire wire;
+  wire.hold("a", 1);
+  wire.reach_deadline();
+  wire.end_margin();
+  CHECK(wire.release_says_lost());
+  CHECK(wire.close_says_lost());
 }
 
 // The state that the last updates leave in the note.
@@ -112,14 +109,12 @@ std::vector<base::LockFlags> flags_of_releases(LosingWire& wire) {
 
 TEST_CASE("each release of a lost lock but the last says that more follow [safety rule 126]") {
   using namespace base::lock_flag;
-  for (const bool is_old : {false, true}) {
-    LosingWire wire(static_cast<std::uint16_t>(base::feature::whole_failures.version - is_old));
-    for (const char* name : {"a", "b", "c"}) wire.hold(name, 1);
-    wire.reach_deadline();
-    wire.end_margin();
-    const base::LockFlags early = is_old ? lost : lost | more;
-    CHECK(flags_of_releases(wire) == std::vector{early, early, lost});
-  }
+  LosingWire wire;
+  for (const char* name : {"a", "b", "c"}) wire.hold(name, 1);
+  wire.reach_deadline();
+  wire.end_margin();
+  const base::LockFlags early = lost | more;
+  CHECK(flags_of_releases(wire) == std::vector{early, early, lost});
 }
 
 TEST_CASE("after an abort, releases say that more follow until its lockspace's locks are gone") {

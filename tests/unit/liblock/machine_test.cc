@@ -765,66 +765,19 @@ TEST_CASE("a watch is told of again and again, across connections, until it is f
   CHECK(wire.machine.query(wire.now, wish).has_value());
 }
 
-TEST_CASE("an older daemon gets no message about rules, and the caller is told to update it") {
+TEST_CASE("a client asks for the detailed answers, and refuses an empty node name") {
   ClientConfig config;
   config.query_only = true;
-  for (const std::uint16_t version :
-       {base::feature::rights.version, base::feature::semaphores.version}) {
-    Wire wire(config);
-    protocol::ChangeMember wish;
-    wish.change = protocol::MemberChange::set_rules;
-    REQUIRE(wire.machine.query(wire.now, wish).has_value());
-    REQUIRE(wire.machine.query(wire.now, protocol::RulesQuery{}).has_value());
-    REQUIRE(wire.machine.query(wire.now, protocol::Show{0, "default", "jobs", 0}).has_value());
-    wire.connect();
-    wire.welcome(false, 7, version);
-    const bool knows = version == base::feature::semaphores.version;
-    CHECK(wire.sent.size() == (knows ? 4U : 2U));  // With the Hello.
-    CHECK(std::get<protocol::Show>(wire.sent.back()).detailed == knows);
-    std::size_t refused = 0;
-    for (const Event& event : wire.events) {
-      const auto* answered = std::get_if<QueryAnswered>(&event);
-      const auto* answer = answered ? std::get_if<protocol::Refused>(&answered->answer) : nullptr;
-      if (answer == nullptr) continue;
-      ++refused;
-      CHECK(answer->advice.find("does not support rules: update it") != std::string::npos);
-    }
-    CHECK(refused == (knows ? 0U : 2U));
-  }
-}
-
-TEST_CASE("an older daemon gets no message about names of nodes") {
-  ClientConfig config;
-  config.query_only = true;
-  for (const std::uint16_t version :
-       {base::feature::semaphores.version, base::feature::node_names.version}) {
-    Wire wire(config);
-    REQUIRE(wire.machine.query(wire.now, protocol::NamesQuery{}).has_value());
-    protocol::NameMember wish;
-    CHECK_FALSE(wire.machine.query(wire.now, wish).has_value());
-    wish.name = "db1";
-    REQUIRE(wire.machine.query(wire.now, wish).has_value());
-    wire.connect();
-    wire.welcome(false, 7, version);
-    const bool knows = version == base::feature::node_names.version;
-    CHECK(wire.sent.size() == (knows ? 3U : 1U));  // With the Hello.
-    CHECK(wire.all_events<QueryAnswered>().size() == (knows ? 0U : 2U));
-  }
-}
-
-TEST_CASE("an older daemon is not asked for the health of its links") {
-  ClientConfig config;
-  config.query_only = true;
-  for (const std::uint16_t version :
-       {base::feature::cached_locks.version, base::feature::link_health.version}) {
-    Wire wire(config);
-    REQUIRE(wire.machine.query(wire.now, protocol::HealthQuery{}).has_value());
-    wire.connect();
-    wire.welcome(false, 7, version);
-    const bool knows = version == base::feature::link_health.version;
-    CHECK(std::holds_alternative<protocol::HealthQuery>(wire.sent.back()) == knows);
-    CHECK(wire.all_events<QueryAnswered>().size() == (knows ? 0U : 1U));
-  }
+  Wire wire(config);
+  wire.open();
+  REQUIRE(wire.machine.query(wire.now, protocol::Show{0, "default", "jobs", 0}).has_value());
+  REQUIRE(wire.machine.query(wire.now, protocol::EvsProcessesQuery{}).has_value());
+  REQUIRE(wire.machine.query(wire.now, protocol::RetentionQuery{}).has_value());
+  CHECK_FALSE(wire.machine.query(wire.now, protocol::NameMember{}).has_value());
+  wire.drain();
+  CHECK(wire.only_sent<protocol::Show>().detailed);
+  CHECK(wire.only_sent<protocol::EvsProcessesQuery>().detailed);
+  CHECK(wire.only_sent<protocol::RetentionQuery>().detailed);
 }
 
 TEST_CASE("questions are answered, and asked again after a reconnect") {

@@ -114,15 +114,5 @@ TEST_CASE("no promise is longer than the silence that the program allows itself"
   CHECK(wire.machine.valid_for(wire.now, wire.hold("a", 1)) == 500ms);
 }
 
-TEST_CASE("the library asks an old daemon for no cached locks") {
-  Wire wire;
-  wire.last_before_welcome = RequestId{99};
-  wire.connect();
-  wire.clear();
-  wire.welcome(false, 7, base::feature::client_margin.version - 1);
-  CHECK(wire.last_before_welcome == RequestId{99});
-  CHECK(wire.all_sent<protocol::UnderRights>().empty());
-}
-
 }  // namespace
 }  // namespace liblock_test

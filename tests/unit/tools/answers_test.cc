@@ -5,6 +5,7 @@
 #include "liblock/reports/lists.h"
 #include "liblock/reports/members.h"
 #include "liblock/reports/status.h"
+#include "liblock/reports/waiting_features.h"
 #include "tests/unit/has.h"
 #include "tests/unit/tools/shown_locks.h"
 #include "tools/lockctl/ask/evs_text.h"
@@ -91,7 +92,7 @@ TEST_CASE("the status tells how the ring is in a few lines") {
   CHECK(text_of(forming).find("activations                 4\n") != std::string::npos);
 }
 
-TEST_CASE("the status gives the lease limit and the real waits, unless the daemon is older") {
+TEST_CASE("the status gives the lease limit and the real waits") {
   using namespace std::chrono_literals;
   FullStatus full;
   full.status.primary = true;
@@ -112,10 +113,40 @@ TEST_CASE("the status gives the lease limit and the real waits, unless the daemo
   CHECK(has(text_of(full), "can choose; this node's lease_max_ms is 15s\n"));
   full.leases->per_session = false;
   full.leases->limit = 2s;
-  CHECK(has(text_of(full),
-            "limit     2s, until all nodes are updated and \"lockctl format confirm\""));
   full.status.primary = false;
   CHECK(has(text_of(full), "limit     unknown without a quorum; this node's"));
+}
+
+TEST_CASE("the status lists what waits for the next format") {
+  constexpr base::Feature kNext{base::kOldestFormat + 1, base::kOldestProtocolVersion, "next"};
+  constexpr base::Feature kPresent{base::kOldestFormat, base::kOldestProtocolVersion, "present"};
+  const std::vector<Improvement> all = {{kNext, "fix", "It waits."},
+                                        {kPresent, "fix", "It works."}};
+  protocol::Status status;
+  CHECK(waiting_features_text(status, all).empty());
+  status.counters = {{"outdated_format", base::kOldestFormat}, {"format_held", 1}};
+  CHECK(has(waiting_features_text(status, all), "holds the cluster at format 13"));
+  CHECK(has(waiting_features_text(status, all), "It waits."));
+  CHECK_FALSE(has(waiting_features_text(status, all), "It works."));
+  CHECK(waiting_features_json(status, all)["pending"][0]["needs_format"] == 14);
+  CHECK(has(waiting_features_text(status, {}), "holds the cluster format"));
+  CHECK(waiting_features_json(status, {}).dump() == R"({"held":true,"pending":[]})");
+}
+
+TEST_CASE("the status says when lockd 0.11.0 runs a cluster below format 13") {
+  FullStatus full;
+  full.status.primary = true;
+  full.status.daemon = "0.11.0";
+  full.status.counters = {{"outdated_format", 12}};
+  CHECK(has(text_of(full), "the cluster still uses format 12"));
+  CHECK(has(text_of(full), "\"lockctl format confirm\""));
+  SUBCASE("the format is supported") {
+    full.status.counters[0].value = base::kOldestFormat;
+  }
+  SUBCASE("a current daemon is founding a cluster") {
+    full.status.daemon = "0.12.0";
+  }
+  CHECK_FALSE(has(text_of(full), "still uses format"));
 }
 
 TEST_CASE("the ring in detail is a line for each node, and the counters of the ring") {
@@ -301,7 +332,7 @@ TEST_CASE("members are listed with their names, if one has one") {
   CHECK(text_of(listing).find("  db3   192.0.2.2:5500\n") != std::string::npos);
   CHECK(json::parse(json_of(listing))["members"][0]["name"].is_null());
   CHECK(json::parse(json_of(listing))["members"][1]["name"] == "db3");
-  listing.names.reset();  // An older daemon.
+  listing.names.reset();  // The query has got no answer.
   CHECK_FALSE(json::parse(json_of(listing))["members"][0].contains("name"));
 }
 

@@ -193,7 +193,8 @@ TEST_CASE("the doctor recommends a recovery only where it can work") {
   seen.status.status.votes = 1;
   seen.members.cluster->nodes[1].has_disk = false;
   seen.members.members[2].state = protocol::MemberState::absent;
-  seen.members.cluster->nodes[2].program = "0.9.0";
+  seen.members.cluster->nodes[2].program = "0.11.0";
+  seen.members.cluster->format = base::kOldestFormat + 1;
   CHECK(has(text_of(diagnose(seen)), "\"lockctl recover 1\""));
   CHECK_FALSE(has(text_of(diagnose(seen)), "lockctl members"));
   SUBCASE("a witness cannot survive alone") {
@@ -202,10 +203,39 @@ TEST_CASE("the doctor recommends a recovery only where it can work") {
   SUBCASE("the absent node is running") {
     seen.outsiders = {{protocol::NodeId{3}}};
     CHECK(has(text_of(diagnose(seen)), "downgraded"));
-    seen.members.cluster->format = 11;
+    seen.members.cluster->format = base::kOldestFormat;
     CHECK_FALSE(has(text_of(diagnose(seen)), "downgraded"));
   }
   CHECK_FALSE(has(text_of(diagnose(seen)), "lockctl recover"));
+}
+
+TEST_CASE("the doctor names a running member whose lockd is older than 0.11.0") {
+  Examination seen = three_healthy_nodes();
+  seen.members.members[2].state = protocol::MemberState::absent;
+  seen.members.cluster->nodes[2].program = "0.10.0";
+  CHECK_FALSE(has(text_of(diagnose(seen)), "0.10.0"));
+  seen.outsiders = {{protocol::NodeId{3}}};
+  CHECK(has(text_of(diagnose(seen)), "warning: node 3 runs lockd 0.10.0, which is no longer"));
+  CHECK(has(text_of(diagnose(seen)), "lockd init --migrate"));
+  CHECK_FALSE(has(text_of(diagnose(seen)), "is absent"));
+
+  // Only the daemon knows that a node of version 0.11.0 uses an older format.
+  seen.members.cluster->nodes[2].program = "0.11.0";
+  seen.status.advice = "the advice of the daemon";
+  CHECK(has(text_of(diagnose(seen)), "node 3 is absent\n  what to do: the advice of the daemon"));
+}
+
+TEST_CASE("the doctor warns when lockd 0.11.0 runs a cluster below format 13") {
+  Examination seen = three_healthy_nodes();
+  seen.status.status.daemon = "0.11.0";
+  seen.status.status.counters.push_back({"outdated_format", 12});
+  seen.members.cluster->format = 12;
+  seen.members.cluster->nodes[2].program = "0.10.0";
+  const std::string text = text_of(diagnose(seen));
+  CHECK(has(text, "warning: the cluster still uses format 12"));
+  CHECK(has(text, "node 3 runs lockd 0.10.0"));
+  CHECK(has(text, "\"lockctl format confirm\""));
+  CHECK_FALSE(has(text, "--migrate"));
 }
 
 TEST_CASE("an export keeps every byte, and a damaged one is refused") {
