@@ -223,6 +223,8 @@ TEST_CASE("the doctor names a running member whose lockd is older than 0.11.0") 
   seen.members.cluster->nodes[2].program = "0.11.0";
   seen.status.advice = "the advice of the daemon";
   CHECK(has(text_of(diagnose(seen)), "node 3 is absent\n  what to do: the advice of the daemon"));
+  seen.members.members[2].state = protocol::MemberState::active;
+  CHECK(has(text_of(diagnose(seen)), "hint: the advice of the daemon\n"));
 }
 
 TEST_CASE("the doctor warns when lockd 0.11.0 runs a cluster below format 13") {

@@ -18,6 +18,7 @@ class MembershipChecks : public Checks {
     check_quorum();
     check_loading();
     for (const protocol::Member& member : members()) check_member(member);
+    check_advice();
     check_spare_votes();
     check_versions();
   }
@@ -121,6 +122,18 @@ class MembershipChecks : public Checks {
     Remedy start("run ", cure::start_daemon(member.node), " there, or repair the network");
     if (!status_.primary) return start;
     return start.followed_by({". If it is gone for good, run ", cure::remove_member(member.node)});
+  }
+
+  // The findings about the quorum, other clusters and single members already cover most advice.
+  void check_advice() {
+    const auto has_finding = [this](const protocol::Member& member) {
+      return is_absent(member) || has_new_disk(member) || is_unsupported(member);
+    };
+    if (seen_.status.advice.empty() || !status_.primary ||
+        find_counter(status_.counters, "other_cluster_heard").value_or(0) != 0 ||
+        std::ranges::any_of(members(), has_finding))
+      return;
+    hint("members", seen_.status.advice, "");
   }
 
   // A single node never has a vote to spare, and its owner knows that.
