@@ -21,7 +21,7 @@ Take the ticket before you fence a machine:
 Exit codes:
   75 the failure is not in the repair stage yet
   79 there is no such failure; it may have ended already
-  69 no daemon or no quorum; 64 usage, 77 permission, 78 lockd or the format is too old, 70 internal)";
+  69 no daemon or no quorum; 64 usage, 77 permission, 78 lockd is too old, 70 internal)";
 
 std::string checked_failure(const std::string& text) {
   return number_of(text) ? "" : "expected the id of a failure, as \"lockctl failures\" prints it";
