@@ -355,15 +355,6 @@ TEST_CASE("TM: a token not above those that clients had before the request is se
             "TM"));
 }
 
-TEST_CASE("TM: a request answered from a grant older than the request is seen") {
-  const History h = good_history()
-                        .without("A asks for s")
-                        .without("A ok with s")
-                        .with_before("B asks for t", asks(34, lock(kA, 2), "s", Mode::pr))
-                        .with_before("B asks for t", ok(35, lock(kA, 2), 5));
-  CHECK(only(h, "TM"));
-}
-
 TEST_CASE(
     "TM: a token that the order gives twice, or backwards, is seen though no client was told") {
   const auto next = [](std::uint64_t token) {
@@ -1012,13 +1003,29 @@ TEST_CASE("LVB: a writer that was demoted before it was lost leaves no mark") {
   CHECK(reports(0, Mode::nl));
 }
 
+TEST_CASE("TM: a request answered from a grant older than the request is seen") {
+  const auto reports = [](bool asks_late) {
+    Kinds k;
+    if (!asks_late) k.asks(lock(kA, 1), "k", Mode::ex);
+    k.asks(lock(kB, 1), "k", Mode::ex);
+    k.apply({granted(lock(kA, 1), "k", Mode::ex, 1)});
+    k.apply({released(lock(kA, 1), Mode::ex, 1), granted(lock(kB, 1), "k", Mode::ex, 2)});
+    ok(13, lock(kB, 1), 2)(k.checker());
+    if (asks_late) asks(14, lock(kA, 1), "k", Mode::ex)(k.checker());
+    ok(15, lock(kA, 1), 1)(k.checker());
+    return k.violations().contains("TM");
+  };
+  CHECK(reports(true));
+  CHECK_FALSE(reports(false));
+}
+
 TEST_CASE("LVB: what a client has lost while it could write is marked when it is given back") {
   for (const bool marked : {true, false}) {
     Kinds k;
     k.asks(lock(kA, 1), "k", Mode::ex, kValue);
     k.asks(lock(kC, 1), "k", Mode::nl);
     k.asks(lock(kB, 1), "k", Mode::pr, kValue);
-    k.apply({with(granted(lock(kA, 1), "k", Mode::ex, 1), block(0)),
+    k.apply({by(with(granted(lock(kA, 1), "k", Mode::ex, 1), block(0)), 1),
              granted(lock(kC, 1), "k", Mode::nl, 2)});
     k.checker().client_granted(ms(13), lock(kA, 1), {Token{1}, Mode::ex, 0, block(0)});
     k.checker().client_lost(ms(13), lock(kA, 1));
