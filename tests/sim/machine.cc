@@ -617,6 +617,7 @@ void Machine::apply_events(Instant now) {
   const Duration began = time_of_work();
   while (auto event = life_->node.poll_event()) {
     observer_.on_event(index_, *event);
+    observer_.before_daemon(index_, *event);
     is_busy ? backlog.add(now, std::move(*event)) : backlog.offer(now, std::move(*event));
   }
   if (!is_busy) {

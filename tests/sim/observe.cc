@@ -286,6 +286,7 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
                                  configuration.kind == evs::ConfigurationKind::regular);
   note_lease_terms(told.epoch, activate);
   check_format_hold();
+  check_not_declined(epoch);
   lock_checker_.activated(now_, machines_[acting_]->processor(), configuration.kind, told);
   say(acting_, "ACTIVATE epoch " + std::to_string(epoch.number) + " in format " +
                    std::to_string(activate.set.format) +

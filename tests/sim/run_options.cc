@@ -626,6 +626,27 @@ RunOptions draw_callers(std::uint64_t seed) {
   return o;
 }
 
+// A declined epoch matters if its members fail before their records call it active.
+RunOptions draw_declines(std::uint64_t seed) {
+  base::Random random(seed ^ 0x6465636c696e65u);
+  const Workload basis = random.chance(3, 4) ? Workload::focused : Workload::cluster;
+  RunOptions o;
+  do {
+    o = RunOptions::from_seed(random.u64(), basis);
+  } while (o.faultless || o.nodes < 3 || o.nodes > 5);
+  o.seed = seed;
+  o.workload = Workload::declines;
+  o.outdated_one_in = o.nodes * (o.nodes - 1) * (1 + random.below(2));
+  o.faulty_time += milliseconds(2000);
+  o.crash_every = random.between(milliseconds(500), milliseconds(2000));
+  o.strike_at_delivery = true;
+  o.quick_restarts |= random.chance(1, 2);
+  o.slow_disks |= random.chance(1, 3);
+  if (random.chance(1, 2))
+    o.partition_every = random.between(milliseconds(300), milliseconds(1200));
+  return o;
+}
+
 // The programs and their faults are drawn in group_play.cc.
 RunOptions draw_groups(std::uint64_t seed) {
   base::Random random(seed ^ 0x67726f757073u);
@@ -697,7 +718,7 @@ const std::map<std::string, Workload>& workloads() {
       {"lossy", Workload::lossy},       {"restarts", Workload::restarts},
       {"loads", Workload::loads},       {"ballast", Workload::ballast},
       {"backlogs", Workload::backlogs}, {"recovery", Workload::recovery},
-      {"callers", Workload::callers}};
+      {"callers", Workload::callers},   {"declines", Workload::declines}};
   return by_name;
 }
 
@@ -712,6 +733,7 @@ RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> wor
   if (workload == Workload::recovery) return draw_recovery(seed);
   if (workload == Workload::groups) return draw_groups(seed);
   if (workload == Workload::callers) return draw_callers(seed);
+  if (workload == Workload::declines) return draw_declines(seed);
   if (workload == Workload::updates) return draw_updates(seed);
   if (workload == Workload::restarts) return draw_restarts(seed);
   if (workload == Workload::backlogs) return draw_backlogs(seed);
@@ -782,6 +804,7 @@ std::string RunOptions::to_string() const {
     text += liars ? " liars" : "";
     if (change_every > Duration(0)) text += " change_ms=" + ms(change_every);
     text += wrong_files ? " wrong-files" : "";
+    if (outdated_one_in > 0) text += " outdated_one_in=" + std::to_string(outdated_one_in);
     text += processes ? " processes" : "";
     if (agents > 0) text += " agents=" + std::to_string(agents);
     text += ban_every > Duration(0) ? " bans" : "";

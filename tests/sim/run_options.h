@@ -36,6 +36,7 @@ enum class Workload : std::uint8_t {
   loads,     // As one of those above, with tables that take longer than a lease to load.
   ballast,   // As one of those above, with a large table, and with a bound on the work of a turn.
   callers,   // As `focused` or `disaster`, with commands and servers for the cluster's callers.
+  declines,  // As `focused` or `cluster`, with daemons that decline rounds which others finish.
 
   // These have a fault plan, and the product's default time-outs and lease.
   sick,     // A minority of the votes is half alive.
@@ -224,6 +225,9 @@ struct RunOptions {
   // People change the members this often; zero: never.
   Duration change_every{};
   bool wrong_files = false;  // They also put wrong files on machines.
+
+  // A daemon takes one in so many EXCHANGEs for that of an outdated node; zero: none.
+  std::uint64_t outdated_one_in = 0;
 
   // Clients run as two ordinary users instead of root. Access rules deny them some locks, and
   // change this often; zero: never.

@@ -6,7 +6,7 @@ usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers S
                                         | staged SEEDS | slow SEEDS | outages SEEDS | http SEEDS | links ROUNDS
                                         | storage SEEDS | groups SEEDS | updates SEEDS | restarts SEEDS | lossy SEEDS
                                         | backlogs SEEDS | loads SEEDS | recovery SEEDS | callers SEEDS
-                                        | ballast SEEDS | replay | usage | canaries | loss
+                                        | declines SEEDS | ballast SEEDS | replay | usage | canaries | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -86,7 +86,7 @@ OUTAGE_COUNTERS = ["plan.long_absence", "plan.lost_quorum", "plan.changing_limit
 HTTP_COUNTERS = [
     "http.request_lost", "http.response_lost", "http.repeated", "http.late", "http.very_late", "http.server_killed",
     "http.server_frozen", "http.beside_agent", "http.client_pause", "http.client_death", "http.session_lost",
-    "http.renew", "http.close", "http.expired", "http.expired_revoked",
+    "http.open.unsupported", "http.renew", "http.close", "http.expired", "http.expired_revoked",
     "http.gone", "http.foreign", "http.grants", "http.try_meets_cached_lock", "http.poll.granted", "http.poll.wanted",
     "http.operate.waiting", "http.operate.busy", "http.operate.retry", "http.operate.kept", "http.operate.released",
     "http.operate.conflict", "http.operate.denied", "http.operate.gone", "http.operate.invalid", "http.operate.limit",
@@ -102,6 +102,7 @@ STORAGE_COUNTERS = [
 ]
 CALLER_COUNTERS = [f"callers.{name}" for name in (
     "added", "removed", "restored", "change_refused", "command_interrupted", "accepted", "refused", "unavailable")]
+DECLINE_COUNTERS = ["declines.rounds", "declines.others_activated", "replica.attempts_refuted"]
 UPDATE_COUNTERS = ["hold.complete_update_undone", "hold.partial_update_undone", "hold.confirmed_at_end",
                    "hold.confirmed_under_faults"]
 RESTART_COUNTERS = ["restarts.of_all", "restarts.of_some", "restarts.reboot", "restarts.file_cut", "restarts.file_damaged",
@@ -320,6 +321,8 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], GROUP_COUNTERS, "--workload", "groups")
     elif what == "callers":
         seeds(program, sys.argv[3], CALLER_COUNTERS, "--workload", "callers")
+    elif what == "declines":
+        seeds(program, sys.argv[3], DECLINE_COUNTERS, "--workload", "declines")
     elif what == "updates":
         seeds(program, sys.argv[3], UPDATE_COUNTERS, "--workload", "updates")
     elif what == "recovery":

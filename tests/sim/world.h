@@ -162,6 +162,10 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   std::optional<std::size_t> where_members_can_change();
   bool wish(std::size_t at, lockd::MemberWish wish);
 
+  // Rounds that a daemon declines: declines.cc.
+  void before_daemon(std::size_t node, evs::Event& event) override;
+  void check_not_declined(const lockd::Epoch& epoch);
+
   // A lost majority, and a restore of all nodes: disasters.cc.
   struct RecoverCommand {
     std::size_t node = 0;
@@ -452,6 +456,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   std::map<std::size_t, Duration> off_until_;  // These machines stay down after a restore.
   std::map<lockd::Epoch, std::uint64_t> epoch_numbers_;  // As the checkers know them.
   std::set<base::Processor> awaited_table_;  // These daemons have waited for an absent table.
+  std::map<base::RingId, std::set<base::Processor>> decliners_;
   Duration calm_until_{};  // No orderly stops come until then, so that a cold start can finish.
   bool has_been_whole_ = false;
   bool healed_ = false;
