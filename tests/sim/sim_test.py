@@ -116,7 +116,7 @@ BALLAST_COUNTERS = ["backlogs.short", "replica.snapshots_loaded", "replica.orpha
 BACKLOG_COUNTERS = ["backlogs.short", "backlogs.congested", "replica.saved_tables_used", "replica.snapshots_loaded"]
 GROUP_COUNTERS = [f"groups.{name}" for name in (
     "transfers", "several_windows", "donor_replaced", "load_repeated", "merges", "rejoins", "state_brought_back",
-    "superseded_state_revived", "marked_after_split", "choice_timed_out",
+    "superseded_state_revived", "choice_timed_out",
     "confirmed", "transitional", "direct", "direct_postponed", "no_such_member",
     "event.undeliverable", "event.unknown_outcome", "behind_agent", "raw_views", "from_non_member",
     "stopped_reading", "daemon_hangs", "save_failed", "save_timed_out", "end.left", "end.disconnected", "end.too_slow",
