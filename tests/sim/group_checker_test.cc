@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "tests/sim/group_promise_checker.h"
+#include "tests/sim/group_state_checker.h"
 
 namespace sim {
 namespace {
@@ -116,6 +117,25 @@ TEST_CASE_FIXTURE(TwoMembers, "a copy stays listed if only a minority has remove
   CHECK(promise.has_missed_copy({}, run.now()));
   apply(2, {});
   CHECK_FALSE(promise.has_missed_copy({}, run.now()));
+}
+
+TEST_CASE_FIXTURE(TwoMembers, "two members at one view must have the same state") {
+  GroupStateChecker states(run);
+  states.start(a.program);
+  states.start(b.program);
+  const SaveIndex save = states.begin_save(a.program, 0);
+  states.complete_save(save);
+  std::string expected;
+  SUBCASE("the second one has loaded it") {
+    states.begin_load(b.program);
+    states.complete_load(b.program, states.image(save));
+  }
+  SUBCASE("it has kept its own") {
+    expected = "group EQUAL";
+  }
+  states.on_view(a.program, *a.views.back());
+  states.on_view(b.program, *b.views.back());
+  CHECK(verdict() == expected);
 }
 
 TEST_CASE_FIXTURE(TwoMembers, "even marked messages have one order") {
