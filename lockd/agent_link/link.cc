@@ -193,12 +193,12 @@ void Link::tell(const MemberAddresses& members) {
   for (const std::string& address : members.addresses) {
     if (address.size() <= ListedAddress::kBytesMax) list.addresses.push_back({address});
   }
-  if (is_up_to_date() && !list.addresses.empty()) say(list);
+  if (!list.addresses.empty()) say(list);
 }
 
 void Link::tell(const RenewedCertificate& certificate) {
   CHECK(side_ == Side::node && introduced_);
-  if (is_up_to_date()) say(CertificateText{certificate.pem});
+  say(CertificateText{certificate.pem});
 }
 
 // ---- Bytes in ----
@@ -230,6 +230,17 @@ std::optional<LinkEvent> Link::refuse_bytes(const char* why) {
   return poll_event();
 }
 
+std::optional<LinkEvent> Link::refuse_old_peer(const std::string& program) {
+  if (side_ == Side::node) {
+    refuse("lockd-agent " + program +
+           " is too old for this node; update the agent to version 0.11.0 or later");
+  } else {
+    end("lockd " + program +
+        " is too old for this agent; update the node to version 0.11.0 or later");
+  }
+  return std::nullopt;
+}
+
 // Of the ends of channels.
 template <typename Message>
 std::optional<LinkEvent> Link::on(const Message& end) {
@@ -241,12 +252,13 @@ std::optional<LinkEvent> Link::on(const Message& end) {
 template <>
 std::optional<LinkEvent> Link::on(const LinkHello& hello) {
   if (hello.version == 0) return refuse_bytes("version 0 is not valid");
+  if (hello.version < kOldestLinkVersion && !MUTANT("old_link_not_recognised"))
+    return refuse_old_peer(hello.program);
   if ((side_ == Side::agent) != (hello.node != base::NodeId{}))
     return refuse_bytes("a link must connect a node to an agent");
   if (!hello.instance.empty() && !base::is_agent_name(hello.instance))
     return refuse_bytes("the name of the instance is not valid");
   greeted_ = true;
-  other_version_ = hello.version;
   if (side_ == Side::agent) {
     serves_ = hello.serves;
     look_at_ -= std::exchange(period_, period_of(hello.lease)) - period_;

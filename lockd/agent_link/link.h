@@ -41,15 +41,14 @@ struct Claim {
   }
 };
 
-// From this version on, an agent understands MemberAddresses and RenewedCertificate.
-constexpr std::uint16_t kLinkVersionOfRenewals = 2;
-constexpr std::uint16_t kLinkVersionOfGenerations = 3;
-constexpr std::uint16_t kLinkVersionOfInstances = 4;
 constexpr std::uint16_t kLinkVersion = 4;
+
+// Each end refuses a peer with a lower version than that of 0.11.0 [safety rule 144].
+constexpr std::uint16_t kOldestLinkVersion = 4;
 
 // The first message of each end.
 struct LinkHello {
-  std::uint16_t version = 1;
+  std::uint16_t version = kLinkVersion;
   std::string program;           // The program's version, for display.
   base::NodeId node{};           // 0 for an agent.
   base::Duration lease{};        // How long the node's clients may rely on their locks.
@@ -65,12 +64,12 @@ struct LinkHello {
   static void fields(Io& io, V& v) {
     io("version", v.version);
     io.text("program", v.program, kProgramBytesMax);
+    if (v.version < kOldestLinkVersion) return io.skip();  // This is enough for the refusal.
     io("node", v.node);
     io("lease", v.lease);
     io("serves", v.serves);
-    if (v.version >= kLinkVersionOfGenerations) io("generation", v.generation);
-    if (v.version >= kLinkVersionOfInstances)
-      io.text("instance", v.instance, base::kAgentNameBytesMax);
+    io("generation", v.generation);
+    io.text("instance", v.instance, base::kAgentNameBytesMax);
     io.skip();  // Later versions may append fields.
   }
 };
@@ -167,8 +166,7 @@ class Link {
   void let_in();
   void refuse(const std::string& why);
 
-  // A node calls these after admitting the agent. Nothing is sent to an agent that is too old.
-  bool is_up_to_date() const { return other_version_ >= kLinkVersionOfRenewals; }
+  // A node calls these after admitting the agent.
   void tell(const MemberAddresses& members);
   void tell(const RenewedCertificate& certificate);
 
@@ -197,6 +195,7 @@ class Link {
   template <typename Message>
   std::optional<LinkEvent> on(const Message& message);
   Channel* find(ChannelId channel);
+  std::optional<LinkEvent> refuse_old_peer(const std::string& program);
   std::optional<LinkEvent> refuse_bytes(const char* why);
 
   Side side_;
@@ -204,7 +203,6 @@ class Link {
   bool serves_;
   bool introduced_ = false;  // The other end has our LinkHello.
   bool greeted_ = false;     // We have the peer's LinkHello.
-  std::uint16_t other_version_ = 0;
   base::Duration period_;
   base::Duration look_at_;
   bool heard_ = false;

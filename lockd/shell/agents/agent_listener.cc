@@ -294,8 +294,7 @@ void AgentListener::check_certificates() {
 void AgentListener::check_certificate(Guest& guest) {
   const Subject& agent = guest.carrier->peer();
   const std::int64_t now = std::time(nullptr);
-  const bool is_renewable = guest.carrier->link().is_up_to_date() && now < agent.expires &&
-                            agent.expires < identity_->subject().expires;
+  const bool is_renewable = now < agent.expires && agent.expires < identity_->subject().expires;
   if (!is_renewable) {
     warn_of_end(agent);
   } else if (agent.is_due_for_renewal(now)) {

@@ -314,6 +314,29 @@ TEST_CASE("who says something else first, or is the same end, is none") {
   CHECK_FALSE(is_refused(Link::Side::node, longer));
 }
 
+TEST_CASE("a link before version 4 is refused with its cause and remedy [safety rule 144]") {
+  // In version 1, the node's id, its lease and its state follow the program's version.
+  const auto old_hello = [](std::uint8_t version, std::uint8_t node) {
+    std::vector<std::uint8_t> fields{version, 0, 5, 0, '0', '.', '9', '.', '0', node, 0, 0, 0};
+    fields.resize(fields.size() + (version < 3 ? 9 : 13));
+    return frame(1, fields);
+  };
+  for (std::uint8_t version = 1; version < kOldestLinkVersion; ++version) {
+    End node(Link::Side::node, hello_of_node());
+    CHECK_FALSE(end_link(node, old_hello(version, 0)));
+    CHECK_FALSE(node.greeted);
+    CHECK(has(node.link.over().value(), "lockd-agent 0.9.0 is too old"));
+    End refused(Link::Side::agent, hello_of_agent());
+    end_link(refused, {node.link.unsent().begin(), node.link.unsent().end()});
+    CHECK(has(refused.link.over().value(), "update the agent to version 0.11.0"));
+
+    End agent(Link::Side::agent, hello_of_agent());
+    CHECK_FALSE(end_link(agent, old_hello(version, 3)));
+    CHECK_FALSE(agent.greeted);
+    CHECK(has(agent.link.over().value(), "update the node to version 0.11.0"));
+  }
+}
+
 TEST_CASE("the name of an instance cannot contain a separator") {
   for (const std::string instance : {"", "web-0", "web: 0", "web/0"}) {
     const Link agent(Link::Side::agent, {kLinkVersion, "", {}, {}, false, 0, instance}, 0s);
