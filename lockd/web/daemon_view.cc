@@ -89,8 +89,8 @@ std::shared_ptr<const DaemonView::FailureList> DaemonView::failure_list() {
 
 JsonAnswer DaemonView::failures() {
   const auto all = failure_list();
-  if (!*all && all->error().error != LOCK_ERROR_VERSION) return base::error(all->error());
-  liblock::reports::FailureList list = all->value_or(liblock::reports::FailureList{});
+  if (!*all) return base::error(all->error());
+  liblock::reports::FailureList list = **all;
   const std::size_t total = list.failures.size();
   list.failures.resize(std::min(total, kFailuresListedMax));
   Json json = parsed(json_of(list));

@@ -60,7 +60,8 @@ constexpr Row kCounters[] = {
      "Events dropped because a watcher read too slowly."},
 };
 
-// Older daemons lack these. They are then left out, because 0 would claim that all is well.
+// These are missing after a failed query, or if the status has no room for them. They are then left
+// out, because 0 would claim that all is well.
 constexpr Row kOptionalCounters[] = {
     {protocol::kUnplannedChangesCounter, "ring_unplanned_changes_total",
      "Ring changes that a failure or the return of a failed node has caused."},
@@ -109,11 +110,9 @@ void add_agents(Exposition& out, const protocol::Status& status) {
   out.counter("agents_refused_banned_total",
               "The refused connections that came from banned agents.",
               counter(status, "agents_refused_banned"));
-  const std::uint64_t expires = counter(status, "agent_certificate_expires");
-  if (expires == 0) return;  // An older daemon does not report it.
   out.gauge("agent_certificate_expiry_timestamp_seconds",
             "Earliest expiry time among the certificates of connected agents and their CA.",
-            static_cast<double>(expires));
+            static_cast<double>(counter(status, "agent_certificate_expires")));
 }
 
 void add_members(Exposition& out, const liblock::reports::MemberList& list) {
@@ -159,7 +158,7 @@ void add_locks(Exposition& out, const protocol::Status& status) {
 void add_leases(Exposition& out, const liblock::reports::FullStatus& full) {
   out.gauge("lease_seconds", "How long a lock remains valid after the last contact with its node.",
             seconds(full.status.lease));
-  if (!full.leases) return;  // An older daemon reports none of the following.
+  if (!full.leases) return;  // The query has failed.
   out.gauge("lease_limit_seconds", "The longest lease that a program can choose.",
             seconds(full.leases->limit));
   out.gauge("failover_wait_seconds",
@@ -261,17 +260,15 @@ void add_ring(Exposition& out, const liblock::reports::FullStatus& full) {
 }
 
 void add_longest_turn(Exposition& out, const protocol::Status& status) {
-  const auto longest = liblock::reports::find_counter(status.counters, "longest_turn_microseconds");
-  if (!longest) return;  // An older daemon does not measure it.
   out.gauge("longest_turn_seconds",
             "Processor time of the longest turn of the daemon's event loop.",
-            seconds(std::chrono::microseconds(*longest)));
+            seconds(std::chrono::microseconds(counter(status, "longest_turn_microseconds"))));
 }
 
 void add_disk(Exposition& out, const protocol::Status& status) {
   const auto found =
       std::ranges::find(status.counters, "disk_sync_microseconds", &protocol::Counter::name);
-  if (found == status.counters.end()) return;  // An older daemon does not measure it.
+  if (found == status.counters.end()) return;  // The status had no room for it.
   out.gauge("disk_sync_seconds", "Duration of the latest synced write to the state directory.",
             seconds(std::chrono::microseconds(found->value)));
   if (!liblock::reports::find_counter(status.counters, "disk_probes_failed")) return;
@@ -341,6 +338,7 @@ void add_refusals(Exposition& out, const protocol::Status& status) {
              "Clients disconnected by the daemon, by reason.");
   out.sample(counter(status, "clients_malformed"), {{"reason", "malformed"}});
   out.sample(counter(status, "clients_slow"), {{"reason", "slow"}});
+  out.sample(counter(status, "clients_outdated"), {{"reason", "outdated"}});
 }
 
 void add_meters(Exposition& out, const protocol::Meters& meters) {

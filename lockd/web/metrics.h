@@ -20,7 +20,7 @@ namespace lockd::web {
 struct Reading {
   std::optional<liblock::reports::FullStatus> status;  // Empty if the daemon does not respond.
   liblock::reports::MemberList members;
-  std::optional<liblock::protocol::Meters> meters;  // Empty if the daemon is too old.
+  std::optional<liblock::protocol::Meters> meters;  // Empty if the query has failed.
   std::optional<OldestLocks> oldest;  // Also empty during the first pass over a large table.
   std::uint32_t now = 0;              // The Unix time of the reading.
   liblock::reports::FailureList retention{};

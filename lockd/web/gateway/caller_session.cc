@@ -76,10 +76,6 @@ void CallerSession::on([[maybe_unused]] Instant now, const Event& event) {
 
 void CallerSession::on(Instant now, const Refused& refused) {
   if (machine_.has_lease(now)) return;
-  if (refused.refusal == protocol::Refusal::malformed)
-    return refuse_pending(
-        now, {Error::unavailable,
-              "lockd is too old for this server; update lockd to version 0.9.0 or later"});
   refuse_pending(now,
                  {refused.refusal == protocol::Refusal::limit ? Error::limit : Error::unavailable,
                   refused.advice});
@@ -87,7 +83,8 @@ void CallerSession::on(Instant now, const Refused& refused) {
 
 // The next call gets a new session, which the daemon judges by the rules that are in force then.
 void CallerSession::on(Instant now, const Disabled& disabled) {
-  refuse_pending(now, {Error::denied, disabled.advice});
+  const bool is_denied = disabled.refusal != protocol::Refusal::version;
+  refuse_pending(now, {is_denied ? Error::denied : Error::unavailable, disabled.advice});
   linger_ = Duration::zero();
   close_at_.reset();
 }

@@ -2,17 +2,13 @@
 
 #include <utility>
 
+#include "liblock/protocol/old_daemon.h"
 #include "lockd/web/gateway/channel.h"
 
 namespace lockd::web::gateway {
 namespace {
 
 constexpr Duration kSilenceBeforeKeepalive = kOutageMax / 4;
-
-Refusal daemon_is_too_old() {
-  return {Error::unsupported,
-          "HTTP sessions need lockd 0.10.0 or later; update lockd on all nodes, or use streams"};
-}
 
 }  // namespace
 
@@ -48,8 +44,8 @@ std::vector<protocol::HttpAnswer> DaemonLink::receive(Instant now, base::Bytes b
       answers.push_back(std::move(*answer));
     } else if (const auto* welcome = std::get_if<protocol::Welcome>(&*response)) {
       is_welcomed_ = true;
-      version_ = welcome->version;
-      if (!knows(base::feature::http_sessions)) fail(daemon_is_too_old());
+      if (const auto too_old = protocol::refusal_of_old_daemon(welcome->version))
+        on_refusal(*too_old);
     } else if (const auto* refused = std::get_if<protocol::Refused>(&*response)) {
       on_refusal(*refused);
     }
@@ -58,8 +54,6 @@ std::vector<protocol::HttpAnswer> DaemonLink::receive(Instant now, base::Bytes b
 }
 
 void DaemonLink::on_refusal(const protocol::Refused& refused) {
-  if (refused.error == protocol::Refusal::malformed && !is_welcomed_)
-    return fail(daemon_is_too_old());
   const bool is_denied = refused.error == protocol::Refusal::not_permitted;
   fail({is_denied ? Error::denied : Error::unavailable, refused.advice});
 }

@@ -15,10 +15,8 @@ class DaemonLink {
  public:
   DaemonLink(Instant now, const std::string& caller);
 
-  // Messages may be sent only while the link is ready, because an older daemon would log them as
-  // malformed.
+  // Messages may be sent only while the link is ready.
   bool is_ready() const { return is_welcomed_ && !failure_; }
-  bool knows(const base::Feature& feature) const { return version_ >= feature.version; }
   void send(const protocol::Request& request);
   std::optional<base::Buffer> poll_transmit();
   std::vector<protocol::HttpAnswer> receive(Instant now, base::Bytes bytes);
@@ -36,7 +34,6 @@ class DaemonLink {
   protocol::FrameCutter frames_{protocol::kResponseBytesMax};
   base::Buffer unsent_;
   bool is_welcomed_ = false;
-  base::ProtocolVersion version_ = 0;
   bool awaits_bytes_ = true;
   Duration next_check_;
   std::optional<Refusal> failure_;

@@ -10,9 +10,6 @@ using protocol::HttpAnswer;
 using protocol::HttpError;
 using RelayOutcome = decltype(Reply::outcome);
 
-constexpr const char* kNeedsNewerDaemon =
-    "elections and barriers in a session need lockd 0.11.0 or later; update lockd on all nodes";
-
 std::size_t commands_of(const SessionCall& call) {
   if (const auto* operate = std::get_if<Operate>(&call)) return operate->operations.size();
   const bool is_urgent = std::holds_alternative<RenewSession>(call) || is_poll(call);
@@ -85,16 +82,6 @@ RelayOutcome outcome_of(const Operate& operate, HttpAnswer& answer) {
   return result;
 }
 
-// An older daemon would close the connection if it received one of these operations.
-void refuse_new_operations(Operate& operate) {
-  for (auto& operation : operate.operations) {
-    const auto* valid = std::get_if<HttpOperation>(&operation);
-    if (valid == nullptr || !valid->is_of_format_13()) continue;
-    operation = HttpResult{
-        .lock = valid->lock, .error = HttpError::unsupported, .advice = kNeedsNewerDaemon};
-  }
-}
-
 }  // namespace
 
 void SessionRelay::start(Instant now, CallId id, const Call& call) {
@@ -116,14 +103,7 @@ void SessionRelay::abandon(Instant, CallId id) {
 void SessionRelay::send_queued(std::set<CallId>& queue) {
   while (!queue.empty() && link_.is_ready()) {
     const CallId id = *queue.begin();
-    SessionCall& call = calls_.at(id).call;
-    if (!link_.knows(base::feature::http_barriers)) {
-      if (auto* operate = std::get_if<Operate>(&call)) refuse_new_operations(*operate);
-      if (std::holds_alternative<ReadOutcome>(call)) {
-        finish(id, Refusal{Error::unavailable, kNeedsNewerDaemon});
-        continue;
-      }
-    }
+    const SessionCall& call = calls_.at(id).call;
     const std::size_t commands = commands_of(call);
     if (commands_ + commands > protocol::kHttpCommandsMax) return;
     if (commands > 0) commands_by_call_.emplace(id, commands);
@@ -205,13 +185,7 @@ void SessionRelay::handle_disconnected(Instant now) {
 
 void SessionRelay::advance(Instant now) {
   link_.handle_timeout(now);
-  while (!calls_.empty() && link_.failure()) {
-    // A client that already has a session only needs another server.
-    Refusal refusal = *link_.failure();
-    const bool opens = std::holds_alternative<OpenSession>(calls_.begin()->second.call);
-    if (refusal.error == Error::unsupported && !opens) refusal.error = Error::unavailable;
-    finish(calls_.begin()->first, refusal);
-  }
+  while (!calls_.empty() && link_.failure()) finish(calls_.begin()->first, *link_.failure());
   while (!timers_.empty() && timers_.begin()->first <= now.boot)
     time_out(now, timers_.begin()->second);
   send_queued(urgent_);

@@ -22,7 +22,6 @@ constexpr int kFeedPatienceMs = 2000;
 constexpr std::chrono::milliseconds kFeedPauseMin{10};
 constexpr base::Duration kFeedIntervalMax = std::chrono::milliseconds(500);
 constexpr std::chrono::milliseconds kFeedReconnectPause{100};
-constexpr std::chrono::seconds kOldDaemonInterval{2};
 
 }  // namespace
 
@@ -38,21 +37,19 @@ void CallerFeed::run() {
   }
 }
 
-// An old daemon may be replaced at any time, so it gets a new connection for each query.
 void CallerFeed::follow_connection() {
   const auto connection = liblock::reports::Query::connect(socket_, kFeedPatienceMs);
   if (!connection) return;
   protocol::CallersQuery query = await_turn(base::Duration::zero());
-  for (int error = 0; error == 0;) {
+  for (;;) {
     Answer answer{base::read_clocks(), {}};
-    error = liblock::ask<protocol::CallerList>(connection->client(), query, [&](const auto& list) {
-      answer.list = list;
-      return 0;
-    });
-    if (error != 0 && error != LOCK_ERROR_VERSION) return;
-    if (error != 0) answer.list.age = base::Duration::zero();
-    const base::Duration interval =
-        error == 0 ? std::min(answer.list.lease / 4, kFeedIntervalMax) : kOldDaemonInterval;
+    const int error =
+        liblock::ask<protocol::CallerList>(connection->client(), query, [&](const auto& list) {
+          answer.list = list;
+          return 0;
+        });
+    if (error != 0) return;
+    const base::Duration interval = std::min(answer.list.lease / 4, kFeedIntervalMax);
     {
       const std::lock_guard lock(mutex_);
       answer_ = std::move(answer);

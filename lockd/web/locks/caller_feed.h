@@ -17,7 +17,7 @@ class CallerFeed {
  public:
   struct Answer {
     base::Instant sent;
-    liblock::protocol::CallerList list;  // A daemon that is too old gives an empty, current one.
+    liblock::protocol::CallerList list;
   };
 
   explicit CallerFeed(std::string socket);

@@ -59,14 +59,11 @@ std::optional<base::TokenHash> cluster_token_of(const ApiRequest& request) {
   return Callers::hash_of(token);
 }
 
-ApiResponse unknown_cluster_token(bool cluster_has_callers) {
+ApiResponse unknown_cluster_token() {
   return error_response(
       401, "unauthorized",
-      cluster_has_callers
-          ? "this cluster does not know the token: it was removed, is mistyped, or belongs to "
-            "another cluster. For a new one, run \"lockctl callers add NAME\" on a node"
-          : "this cluster is too old for the tokens of \"lockctl callers\"; check the URL, or " +
-                std::string(base::kFinishUpdate));
+      "this cluster does not know the token: it was removed, is mistyped, or belongs to "
+      "another cluster. For a new one, run \"lockctl callers add NAME\" on a node");
 }
 
 }  // namespace
@@ -163,7 +160,6 @@ void LockService::run() {
 void LockService::follow_cluster(bool has_answer) {
   if (const auto answer = has_answer ? feed_.take() : std::nullopt) {
     tokens_.on_list(base::read_clocks(), answer->sent, answer->list);
-    cluster_has_callers_ = answer->list.is_supported;
     port_.follow(answer->list);
     warn_of_limit();
   }
@@ -192,7 +188,7 @@ void LockService::apply_decisions() {
       start_call(id, decision->caller, undecided.mapped());
       server_.set_authenticated(id);
     } else if (decision->kind == Kind::refused) {
-      server_.respond(id, unknown_cluster_token(cluster_has_callers_));
+      server_.respond(id, unknown_cluster_token());
       gateway_.abandon(base::read_clocks(), id);
     } else {
       server_.respond(id, error_response({gateway::Error::unavailable,

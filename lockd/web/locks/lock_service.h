@@ -78,7 +78,6 @@ class LockService : private StreamingServer::Listener {
   std::string file_problem_;
   gateway::ClusterTokens tokens_;
   std::map<CallId, ParsedCall> undecided_;  // These wait for `tokens_`.
-  bool cluster_has_callers_ = true;
   bool was_waiting_ = false;
   CallerFeed feed_;
   ApiMetrics metrics_;

@@ -74,10 +74,10 @@ std::string leader_value(BodyFields& fields);
 // Reads all fields of an arrival at a barrier, except for its time-out.
 gateway::Arrive arrival_in(BodyFields& fields);
 
-// It is part of the query, which older servers ignore.
+// It is part of the query.
 bool reports_loss(const ApiRequest& request);
 
-// It is a header, which older servers ignore. An unknown value counts as none.
+// It is a header. An unknown value counts as none.
 gateway::ClientClock clock_of(const ApiRequest& request);
 
 }  // namespace lockd::web

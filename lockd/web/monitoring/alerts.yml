@@ -83,12 +83,8 @@ groups:
           summary: "The disk of {{ $labels.instance }} is slow, so locks may be lost if another node fails"
           description: "Reduce other load on the disk that holds /var/lib/lockd, or move the directory to a faster disk."
 
-      # Versions before 0.10.0 count only the total. It is used until the first node of a cluster has been updated.
       - alert: RinglockRingUnstable
-        expr: >-
-          increase(ringlock_ring_unplanned_changes_total[10m]) > 6
-          or (increase(ringlock_ring_changes_total[10m]) > 6
-              unless on (job, cluster) count_over_time(ringlock_ring_unplanned_changes_total[15m]))
+        expr: increase(ringlock_ring_unplanned_changes_total[10m]) > 6
         labels: {severity: warning}
         annotations:
           summary: "The ring of {{ $labels.instance }} is changing frequently"
@@ -263,13 +259,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of an agent of {{ $labels.instance }}, or of the agents' CA, expires within 14 days"
-          description: "The lockd log identifies the certificate. Upgrade that agent so that it renews its certificate automatically."
+          description: "The lockd log identifies the certificate, and says how to replace it."
 
-      # A banned agent keeps trying, which is expected. Versions before 0.10.0 do not count it separately.
+      # A banned agent keeps trying, which is expected.
       - alert: RinglockAgentsRefused
-        expr: >-
-          (increase(ringlock_agents_refused_total[5m]) - increase(ringlock_agents_refused_banned_total[5m])
-           or increase(ringlock_agents_refused_total[5m])) > 50
+        expr: increase(ringlock_agents_refused_total[5m]) - increase(ringlock_agents_refused_banned_total[5m]) > 50
         for: 15m
         labels: {severity: warning}
         annotations:

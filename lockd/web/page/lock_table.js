@@ -163,7 +163,7 @@ function troubleOf(holder) {
   return [];
 }
 
-// The time is unknown without a quorum, with an older daemon, and for a revoked program that is still connected.
+// The time is unknown without a quorum, and for a revoked program that is still connected.
 function endOf(holder) {
   if (!("ends_in_seconds" in holder)) return null;
   return `${isMinimumHold(holder) ? "ends" : "lease expires"} in ${timeLeft(holder.ends_in_seconds)}`;

@@ -239,5 +239,15 @@ TEST_CASE("relayed calls fail with their daemon, and are not repeated") {
   CHECK(rig.core.sessions() == 1);
 }
 
+TEST_CASE("a daemon before 0.11.0 gets no call, and the caller learns the remedy") {
+  RelayRig rig;
+  rig.version = base::kOldestProtocolVersion - 1;
+  rig.start(OpenSession{});
+  const auto refusal = rig.reply<Refusal>();
+  CHECK(refusal.error == Error::unavailable);
+  CHECK(refusal.message.contains("0.11.0"));
+  CHECK(rig.sent<protocol::HttpOpen>().empty());
+}
+
 }  // namespace
 }  // namespace lockd::web::gateway

@@ -28,7 +28,7 @@ TEST_CASE("a daemon that does not answer is a metric too") {
   CHECK(has(metrics_of({}), "ringlock_up 0\n"));
 }
 
-TEST_CASE("what an older daemon does not report is not a metric") {
+TEST_CASE("what a failed query did not report is not a metric") {
   Reading reading;
   reading.status.emplace();
   for (const char* name : {"lease_limit", "_wait_seconds", "locks_lost", "revocations", "oldest"})
