@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/fixed_phrases.h"
 #include "base/mutant.h"
+#include "lockd/clients/connections/retired_requests.h"
 
 namespace lockd {
 
@@ -42,15 +42,14 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
       outbox_(config_, replica, statistics_),
       rights_(config_.rights, self, replica, outbox_),
       waits_(replica),
-      old_libraries_(config_, replica),
-      slots_(replica, outbox_, rights_, waits_, old_libraries_, statistics_, times_),
+      slots_(replica, outbox_, rights_, waits_, statistics_, times_),
       connections_(config_, slots_, instances, watchers, statistics_),
       notes_(config_, self.node, replica, slots_),
       vouching_(config_, self, replica, members, outbox_, slots_, connections_, notes_),
-      answers_(config_, self.node, replica, connections_, old_libraries_, notes_, statistics_),
+      answers_(config_, self.node, replica, connections_, notes_, statistics_),
       news_(replica, access_, queries, connections_, answers_),
       requests_(self, replica, access_, outbox_, rights_, waits_, slots_, connections_, answers_,
-                news_, old_libraries_, statistics_, times_),
+                news_, statistics_, times_),
       barriers_(config_, replica, outbox_, connections_, answers_),
       leases_(config_, replica, outbox_, rights_, connections_, answers_),
       early_renewals_(config_, replica, rights_, slots_, answers_),
@@ -96,6 +95,10 @@ std::size_t Clients::receive_one(Instant now, ConnectionId id, base::Bytes bytes
 bool Clients::take_request(Instant now, ConnectionId id, base::Bytes content) {
   if (const auto message = protocol::decode_evs_multicast(content)) {
     instance_clients_.on(now, id, *message);
+    return true;
+  }
+  if (is_retired_request(content) && !MUTANT("retired_request_not_recognised")) {
+    connections_.refuse_old_library(now, id);
     return true;
   }
   const auto request = protocol::decode_request(content);
@@ -205,9 +208,8 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Hello& hello) {
     return;
   }
   if (config_.witness && !may_use_witness(connection.wire.peer(), hello)) {
-    return connections_.refuse(
-        now, id, protocol::Refusal::no_clients,
-        std::string(base::fixed_phrase::kWitness) + "; connect to the daemon on another node");
+    return connections_.refuse(now, id, protocol::Refusal::no_clients,
+                               "this node is a witness; connect to the daemon on another node");
   }
   if (hello.kind == protocol::HelloKind::evs)
     return instance_clients_.open(now, id, corosync_clients_.is_privileged(connection.wire.peer()));
@@ -257,7 +259,9 @@ bool Clients::may_use_witness(const Peer& peer, const protocol::Hello& hello) co
 void Clients::on(Instant now, ConnectionId id, const protocol::Keepalive& keepalive) {
   Connection& connection = *connections_.find(id);
   connection.stamp = keepalive.stamp;
-  if (SessionSlot* slot = connections_.slot_of(connection)) {
+  if (connections_.slot_of(connection) != nullptr) {
+    SessionSlot* slot = connections_.require_session(now, id);
+    if (slot == nullptr) return;
     slots_.hear(now, *slot, keepalive.stamp, keepalive.acknowledged, std::nullopt);
     if (keepalive.acknowledged != RequestId{}) slot->called = now;
     news_.tell_due_blocks(now, *slot);
@@ -273,26 +277,15 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Keepalive& keepal
 
 void Clients::on(Instant now, ConnectionId id, const protocol::Close& close) {
   Connection& connection = *connections_.find(id);
-  SessionSlot* slot = connections_.slot_of(connection);
-  if (slot == nullptr) {
+  if (connections_.slot_of(connection) == nullptr) {
     if (MUTANT("copies_close_is_proof")) copy_clients_.on_close_by_client(id);
     connections_.part(now, connection);
     return connections_.close(id);
   }
-  const auto cause =
-      slot->loss.lost_at_close(now, close) ? Close::Cause::lost : Close::Cause::orderly;
+  SessionSlot* slot = connections_.require_session(now, id);
+  if (slot == nullptr) return;
+  const auto cause = slot->loss.lost_at_close(close) ? Close::Cause::lost : Close::Cause::orderly;
   if (slot->phase != SessionSlot::Phase::closing) slots_.order_close(now, *slot, cause);
-}
-
-void Clients::on(Instant now, ConnectionId id, const protocol::UnderRights& word) {
-  SessionSlot* slot = connections_.slot_of(*connections_.find(id));
-  if (slot == nullptr) {
-    return connections_.refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
-  }
-  slot->takes_rights = MUTANT("old_library_gets_cached_locks");
-  slot->repeats_up_to = word.last;
-  old_libraries_.on(slot->id, word);
-  slots_.note_old_library(*slot, word.last);
 }
 
 void Clients::on(Instant now, ConnectionId id, const protocol::Capabilities& capabilities) {
@@ -304,15 +297,11 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Capabilities& cap
   slot->borrows =
       capabilities.caches && capabilities.borrows && config_.rights.new_places != nullptr;
   slot->repeats_up_to = capabilities.last;
-  old_libraries_.forget(slot->id);
   answers_.tell(now, *slot, protocol::Margin{answers_.margin_of(*slot)});
-  if (capabilities.knows_leases) {
-    slot->loss.on_current_library();
-    leases_.ask(now, *slot, capabilities.lease);
-    early_renewals_.on_capabilities(now, *slot);
-  } else {
-    slots_.note_old_library(*slot, capabilities.last);
-  }
+  slot->loss.on_capabilities();
+  // A connection asks only once, so a client cannot fill the ring with requests for a lease.
+  if (!std::exchange(slot->has_capabilities, true)) leases_.ask(now, *slot, capabilities.lease);
+  early_renewals_.on_capabilities(now, *slot);
   news_.tell_due_blocks(now, *slot);
 }
 
@@ -333,17 +322,10 @@ void Clients::on(Instant now, ConnectionId id, const protocol::LastCallQuery& qu
   connections_.send(now, id, answer);
 }
 
+// The doctor of lockctl 0.11.0 asks this. No session has an old library [safety rule 144].
 void Clients::on(Instant now, ConnectionId id, const protocol::OldClientsQuery& query) {
-  std::set<protocol::OldClient> programs;
-  for (const ConnectionId connection : slots_.connections_of_old_libraries()) {
-    const Peer& peer = connections_.find(connection)->wire.peer();
-    programs.insert({peer.pid, peer.agent});
-  }
-  protocol::OldClients answer{query.query, static_cast<std::uint32_t>(programs.size()), {}};
-  if (access_.is_owner(connections_.find(id)->wire.peer())) {
-    std::copy_n(programs.begin(), std::min(programs.size(), protocol::kOldClientsNamedMax),
-                std::back_inserter(answer.named));
-  }
+  protocol::OldClients answer;
+  answer.query = query.query;
   connections_.send(now, id, answer);
 }
 
@@ -394,6 +376,8 @@ void Clients::on(Instant now, ConnectionId id, const protocol::StatusQuery& quer
   // In front: what grows with the cluster stands at the end, and is cut if there is no room.
   std::vector<protocol::Counter> all;
   for (const auto& [name, value] : counters) all.push_back({name, value});
+  if (statistics_.old_libraries != 0)
+    all.push_back({"clients_outdated", statistics_.old_libraries});
   if (!connections_.find(id)->wire.peer().is_local()) all.push_back({"asked_through_agent", 1});
   std::ranges::move(status.counters, std::back_inserter(all));
   if (all.size() > protocol::kCountersMax) all.resize(protocol::kCountersMax);
@@ -581,9 +565,8 @@ std::optional<base::Duration> Clients::next_timeout() const {
   std::optional<base::Duration> next = next_sweep_;
   for (const auto& due :
        {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout(),
-        outbox_.next_timeout(), old_libraries_.next_timeout(), corosync_clients_.next_timeout(),
-        http_calls_.next_timeout(), early_renewals_.next_timeout(), vouching_.next_timeout(),
-        copy_clients_.next_timeout()}) {
+        outbox_.next_timeout(), corosync_clients_.next_timeout(), http_calls_.next_timeout(),
+        early_renewals_.next_timeout(), vouching_.next_timeout(), copy_clients_.next_timeout()}) {
     if (due) next = next ? std::min(*next, *due) : due;
   }
   return next;
@@ -591,7 +574,6 @@ std::optional<base::Duration> Clients::next_timeout() const {
 
 void Clients::handle_timeout(Instant now) {
   outbox_.retry(now);
-  requests_.submit_delayed(now);
   requests_.end_waits(now, config_.sessions_per_step);
   rights_.handle_timeout(now);
   http_calls_.handle_timeout(now);

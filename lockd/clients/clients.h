@@ -31,7 +31,6 @@
 #include "lockd/clients/recovery/vouching.h"
 #include "lockd/clients/sessions/answers.h"
 #include "lockd/clients/sessions/early_renewals.h"
-#include "lockd/clients/sessions/old_libraries.h"
 #include "lockd/clients/sessions/outbox.h"
 #include "lockd/clients/sessions/sessions.h"
 #include "lockd/clients/sessions/slots.h"
@@ -129,7 +128,9 @@ class Clients {
   bool may_use_witness(const Peer& peer, const liblock::protocol::Hello& hello) const;
   void on(Instant now, ConnectionId id, const liblock::protocol::Keepalive& keepalive);
   void on(Instant now, ConnectionId id, const liblock::protocol::Close& close);
-  void on(Instant now, ConnectionId id, const liblock::protocol::UnderRights& word);
+  void on(Instant now, ConnectionId id, const liblock::protocol::UnderRights&) {
+    connections_.refuse_old_library(now, id);
+  }
   void on(Instant now, ConnectionId id, const liblock::protocol::Capabilities& capabilities);
   void on(Instant now, ConnectionId id, const liblock::protocol::LocksLost& lost);
   void on(Instant now, ConnectionId id, const liblock::protocol::StatusQuery& query);
@@ -164,7 +165,6 @@ class Clients {
   Outbox outbox_;
   Rights rights_;
   Waits waits_;
-  OldLibraries old_libraries_;
   Slots slots_;
   Connections connections_;
   Notes notes_;

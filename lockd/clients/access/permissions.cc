@@ -22,7 +22,7 @@ std::optional<std::string> reservation(const AccessRules& access, const Peer& pe
 }  // namespace
 
 // Whether the lock that a process has left behind is another user's; root may have it. The table
-// can change before the request is ordered, so with feature::checked_adoption it checks again.
+// can change before the request is ordered, so it checks again.
 bool Permissions::adopts_of_another(const SessionSlot& slot,
                                     const protocol::Acquire& acquire) const {
   const State* table = replica_.last_table();

@@ -26,7 +26,7 @@ protocol::CallerList list_callers(Instant now, const Replica& replica,
   const MembersStatus members = replica.members();
   if (members.in_force == nullptr) return list;
   list.version = members.in_force->version;
-  list.is_supported = members.in_force->format >= feature::cluster_callers.format;
+  list.is_supported = true;
   list.is_done = members.done;
   list.api = members.in_force->settings.lock_api;
   for (base::ApiAuthority& authority : list.api.authorities) authority.key.clear();

@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/fixed_phrases.h"
 #include "base/mutant.h"
 #include "lockd/clients/access/access_rules.h"
 #include "lockd/clients/admin/wait_ends.h"
@@ -241,9 +240,8 @@ protocol::AdminAnswer MemberRequests::answer(Instant now, const Peer& peer,
     return refuse(
         "only root and the user that runs lockd may do this, and only on a cluster member; use "
         "sudo there");
-  const MemberSetPtr set = replica_.member_set();
-  if (set == nullptr || set->format < feature::tunnels.format)
-    return refuse(std::string("the cluster format is too old for this; ") + base::kFinishUpdate);
+  if (replica_.member_set() == nullptr)
+    return refuse("this node has not joined a cluster yet; run the command on a member");
   if (call.kind == protocol::AdminCallKind::exchange &&
       !is_in(replica_.status(now).configuration.members, call.node)) {
     return refuse(
@@ -285,8 +283,7 @@ protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, 
     }
     if (status.no_quorum) {
       return say(ChangeOutcome::refused,
-                 std::string(base::fixed_phrase::kNoMajority) +
-                     " (votes present: " + std::to_string(status.votes_present) + ", " +
+                 "no majority here (votes present: " + std::to_string(status.votes_present) + ", " +
                      std::to_string(status.votes_needed) +
                      " needed). Start more members first, or ask a node that has a majority. If "
                      "the majority is lost for good, see \"lockctl recover --help\"");

@@ -33,7 +33,7 @@ class NodeRequests {
   using Outcome = liblock::protocol::NodeOutcome;
 
   Outcome stop(const Peer& peer, const liblock::protocol::StopNode& wish) {
-    if (wish.node != self_.node && !knows_processes(replica_)) return Outcome::too_old;
+    if (wish.node != self_.node && replica_.member_set() == nullptr) return Outcome::too_old;
     std::string reason = owner_of(peer) + " on node " + base::to_string(self_.node);
     if (!wish.reason.empty()) reason += ": " + wish.reason;
     reason.resize(std::min(reason.size(), evs::kStopReasonBytesMax));

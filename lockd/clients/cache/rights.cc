@@ -54,7 +54,7 @@ bool Rights::has_room(const SessionSlot& slot, std::size_t more) const {
   const std::size_t in_table = table->locks().count_of(slot.id);
   const std::size_t at_most = in_table + protocol::kPartsMax * slot.unanswered.size() +
                               held_.size() + lent_.size() + kHoldsMax * leaving_.size();
-  return in_table < kLocksOfSessionMax && at_most + more <= table->locks_per_session();
+  return in_table < kLocksOfSessionMax && at_most + more <= table->limits().locks.locks;
 }
 
 void Rights::make_room(Instant now, const SessionSlot& slot, std::size_t locks) {
@@ -172,10 +172,7 @@ std::optional<Rights::Released> Rights::release(Instant now, SessionSlot& slot,
 
 base::LockFlags Rights::wish(Instant now, const SessionSlot& slot, RequestId lock) {
   const State* table = replica_.table();
-  if (!config_.wanted || ended_ || table == nullptr || !may_cache_for(slot, *table) ||
-      !(table->has(feature::cached_locks) || MUTANT("right_asked_of_old_nodes"))) {
-    return 0;
-  }
+  if (!config_.wanted || ended_ || table == nullptr || !may_cache_for(slot, *table)) return 0;
   const std::optional<dlm::LockView> view = table->find_lock(slot.id, lock);
   if (!view || !view->granted || view->waiting || view->slots != 0) return 0;
   if (!view->range.whole() || is_retaining(*table, view->on.lockspace)) return 0;

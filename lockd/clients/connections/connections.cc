@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "lockd/clients/connections/fair_share.h"
 
 namespace lockd {
@@ -31,6 +32,10 @@ constexpr const char* kNodeOfAgentLeaving =
 
 constexpr const char* kLeaving =
     "this daemon is shutting down; use another one, or try again later";
+
+constexpr const char* kOldLibrary =
+    "this program uses a Ringlock library that is too old for this daemon; update the library to "
+    "version 0.11.0 or later and restart the program, or rebuild it if it is linked statically";
 
 }  // namespace
 
@@ -101,6 +106,24 @@ void Connections::refuse(Instant now, ConnectionId id, protocol::Refusal why, st
   if (!send(now, id, protocol::Refused{why, std::move(advice)})) return;
   part(now, *connection);
   close(id);
+}
+
+SessionSlot* Connections::require_session(Instant now, ConnectionId id) {
+  SessionSlot* slot = slot_of(*find(id));
+  if (slot == nullptr) {
+    refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
+  } else if (!slot->has_capabilities && !MUTANT("old_library_is_served")) {
+    refuse_old_library(now, id);
+    return nullptr;
+  }
+  return slot;
+}
+
+void Connections::refuse_old_library(Instant now, ConnectionId id) {
+  ++statistics_.old_libraries;
+  MUTATE("old_library_refusal_frees_locks",
+         if (SessionSlot* slot = slot_of(*find(id))) slots_.order_close(now, *slot));
+  refuse(now, id, protocol::Refusal::version, kOldLibrary);
 }
 
 void Connections::drop(Instant now, ConnectionId id, std::string_view why) {

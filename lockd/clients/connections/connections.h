@@ -67,6 +67,8 @@ struct Connection {
   bool has_batch = false;  // InstanceClients is collecting messages for it.
 };
 
+inline constexpr const char* kNeedsSession = "this request needs a session; wait for Welcome first";
+
 class Connections {
  public:
   // All references must outlive this object.
@@ -93,6 +95,13 @@ class Connections {
 
   // Sends the reason and closes the connection.
   void refuse(Instant now, ConnectionId id, liblock::protocol::Refusal why, std::string advice);
+
+  // Returns the session for which the client may make a request. If it has none, or has not sent
+  // Capabilities, this refuses the connection and returns null [safety rule 144].
+  SessionSlot* require_session(Instant now, ConnectionId id);
+
+  // The program may still rely on its locks, so they stay until its deadline and the margin.
+  void refuse_old_library(Instant now, ConnectionId id);
 
   // Closes the connection without notifying the client, and logs the reason.
   void drop(Instant now, ConnectionId id, std::string_view why);

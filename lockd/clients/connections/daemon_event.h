@@ -63,7 +63,7 @@ struct CopiesGivenUp {
   base::GroupKey group;
   UpdateCopies::Cause cause = UpdateCopies::Cause::given_up;
   std::size_t copies = 0;
-  std::optional<Peer> by{};  // This client has asked for it, or has the old library.
+  std::optional<Peer> by{};  // This client has asked for it.
 };
 
 struct DaemonStopping {

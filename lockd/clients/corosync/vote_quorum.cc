@@ -34,12 +34,8 @@ void VoteQuorum::on_configuration(base::Instant now, const evs::Configuration& c
   reported_expected_.clear();
   wait_is_cancelled_ = false;
   needs_review_ = true;
-  if (can_send() && (expected_ != 0 || settings_ != Settings{}))
+  if (members_ != nullptr && (expected_ != 0 || settings_ != Settings{}))
     send({0, CorosyncAction::describe, expected_, settings_});
-}
-
-bool VoteQuorum::can_send() const {
-  return members_ != nullptr && members_->format >= feature::vote_quorum.format;
 }
 
 void VoteQuorum::send(const Call& call) {
@@ -49,7 +45,7 @@ void VoteQuorum::send(const Call& call) {
 }
 
 NodeOutcome VoteQuorum::submit(const Call& call) {
-  if (!can_send()) return NodeOutcome::too_old;
+  if (members_ == nullptr) return NodeOutcome::too_old;
   if (unsent_.size() == kUnsentMax) return NodeOutcome::too_many;
   if (call.action == CorosyncAction::set_expected) {
     const bool loses_quorum = state_.quorate && call.expected / 2 >= state_.present;

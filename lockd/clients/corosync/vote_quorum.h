@@ -55,7 +55,6 @@ class VoteQuorum {
  private:
   struct Message;
 
-  bool can_send() const;
   void send(const Call& call);
   std::uint32_t votes_in_ring() const;
   std::uint32_t agreed_expected_votes() const;

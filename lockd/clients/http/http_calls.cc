@@ -82,15 +82,8 @@ std::optional<HttpAnswer> HttpCalls::refusal(Instant now, const Call& call,
                                              const Gateway& gateway) const {
   if (config_.witness)
     return http_failure(HttpError::unavailable, "this node is a witness; try another server");
-  if (!is_supported_ || replica_.lease_left(now) == base::Duration::zero()) return no_quorum();
+  if (!has_read_table_ || replica_.lease_left(now) == base::Duration::zero()) return no_quorum();
   const bool opens = std::holds_alternative<protocol::HttpOpen>(call.message);
-  if (!*is_supported_) {
-    // A client that has a session has reached a node that has missed the end of the update.
-    return http_failure(opens ? HttpError::unsupported : HttpError::unavailable,
-                        "HTTP sessions need cluster format " +
-                            std::to_string(feature::http_sessions.format) + "; " +
-                            base::kFinishUpdate + ", or use streams");
-  }
   if (!opens && may_read_table(now) && is_certainly_gone(call.credentials)) return gone(call);
   const bool has_room = call.is_renewal()
                             ? gateway.renewals < kRenewalsPerConnectionMax
@@ -193,7 +186,7 @@ void HttpCalls::advance(Instant now) {
       finish(now, calls_.begin()->second, no_quorum());
     return;
   }
-  is_supported_ = replica_.table()->has(feature::http_sessions);
+  has_read_table_ = true;
   for (const HttpTicket ticket : std::exchange(due_, {})) {
     const Call& call = calls_.at(ticket);
     if (auto answer = answer_to(call)) {

@@ -120,8 +120,7 @@ class HttpCalls {
   SessionsStatistics& statistics_;
   std::function<Secret()> draw_secret_;
 
-  // Whether the last table that could be reported had the feature. An unconfirmed format can fall.
-  std::optional<bool> is_supported_;
+  bool has_read_table_ = false;  // Calls are refused until a table could be reported once.
 
   std::uint64_t next_ticket_ = 1;
   std::map<HttpTicket, Call> calls_;

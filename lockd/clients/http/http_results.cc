@@ -111,13 +111,6 @@ std::optional<HttpResult> http_result(const State& table, const Session& session
                       .error = HttpError::gone,
                       .advice = revocation_of(table, session.id)};
   }
-  if (operation.is_of_format_13() && applied == kHttpUnsupported) {
-    return HttpResult{.lock = operation.lock,
-                      .error = HttpError::unsupported,
-                      .advice = "this operation needs cluster format " +
-                                std::to_string(feature::http_barriers.format) + "; " +
-                                base::kFinishUpdate};
-  }
   if (applied == Status::too_late) return present_state(table, session.id, operation.lock);
   if (!operation.starts_request() || applied == Status::different ||
       applied == Status::too_many_requests) {

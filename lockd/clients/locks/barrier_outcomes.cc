@@ -37,11 +37,8 @@ protocol::BarrierOutcome part_of(const barrier::Outcome& outcome, SessionId afte
 // Whatever is not owed to this session, or not known here at present, is passed over: then it was
 // confirmed before, or will be told again.
 void BarrierOutcomes::on(Instant now, ConnectionId id, const protocol::BarrierConfirm& confirm) {
-  SessionSlot* slot = connections_.slot_of(*connections_.find(id));
-  if (slot == nullptr) {
-    return connections_.refuse(now, id, protocol::Refusal::malformed,
-                               "confirming a barrier outcome requires a session");
-  }
+  SessionSlot* slot = connections_.require_session(now, id);
+  if (slot == nullptr) return;
   const State* table = replica_.table();
   const barrier::OutcomeKey key{confirm.generation, confirm.step};
   slot->told.erase(key);
@@ -81,11 +78,8 @@ void BarrierOutcomes::on(Instant now, SessionSlot& slot, const BarrierEnded& end
 }
 
 void BarrierOutcomes::on(Instant now, ConnectionId id, const protocol::BarrierMore& more) {
-  const SessionSlot* slot = connections_.slot_of(*connections_.find(id));
-  if (slot == nullptr) {
-    return connections_.refuse(now, id, protocol::Refusal::malformed,
-                               "requesting a barrier outcome requires a session");
-  }
+  const SessionSlot* slot = connections_.require_session(now, id);
+  if (slot == nullptr) return;
   const State* table = replica_.table();
   const barrier::OutcomeKey key{more.generation, more.step};
   if (table == nullptr) return ignore_message_of(*slot);

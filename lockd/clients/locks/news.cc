@@ -24,13 +24,10 @@ void News::on(Instant now, SessionSlot& slot, const Blocked& blocked) {
   tell(now, slot, protocol::Blocks{blocked.lock, blocked.token, blocked.mode, blocked.range});
 }
 
-// Ranges and session leases came with the same protocol version. After a resume, the client's
-// version is unknown until its first message.
+// A range waits for the Capabilities that follow a resume. A library that cannot decode it would
+// hang up before it learns why it is refused [safety rule 144].
 void News::tell(Instant now, SessionSlot& slot, protocol::Blocks blocks) {
-  if (blocks.grown() && !slot.knows_leases) {
-    if (!slot.repeats_up_to) return slot.blocks_due.push_back(blocks.acquire);
-    blocks.range = {};
-  }
+  if (blocks.grown() && !slot.has_capabilities) return slot.blocks_due.push_back(blocks.acquire);
   answers_.tell(now, slot, blocks);
 }
 

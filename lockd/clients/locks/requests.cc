@@ -80,14 +80,11 @@ void forget_withdrawn(SessionSlot& slot, const Release& release) {
 
 // ---- What is asked ----
 
-// Null, and the connection refused, if there is no session.
+// Returns null if the connection was refused.
 SessionSlot* Requests::hear(Instant now, ConnectionId id, const protocol::AskedHeader& header) {
+  SessionSlot* slot = connections_.require_session(now, id);
+  if (slot == nullptr) return nullptr;
   Connection& connection = *connections_.find(id);
-  SessionSlot* slot = connections_.slot_of(connection);
-  if (slot == nullptr) {
-    connections_.refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
-    return nullptr;
-  }
   connection.stamp = header.stamp;
   slots_.hear(now, *slot, header.stamp, header.acknowledged, header.request);
   slot->called = now;
@@ -116,12 +113,6 @@ void Requests::take(Instant now, SessionSlot& slot, RequestId request, Command::
 
 void Requests::submit(Instant now, const SessionSlot& slot, RequestId request,
                       Command::Body& body) {
-  if (old_libraries_.delays(now, slot.id, request, std::holds_alternative<Release>(body))) return;
-  submit_now(now, slot, request, body);
-}
-
-void Requests::submit_now(Instant now, const SessionSlot& slot, RequestId request,
-                          Command::Body& body) {
   const Request header{slot.id, slot.generation, request, slot.acknowledged};
   std::visit(
       [&](auto& one) {
@@ -151,43 +142,14 @@ void Requests::deny(Instant now, SessionSlot& slot, RequestId request, const std
   answers_.answer(now, slot, Reply{request, {}, {}, {}}, protocol::Answer::not_permitted, why);
 }
 
-// Its release for a caller that has vanished looks like any other [safety rule 102].
-bool Requests::is_old_gateway(ConnectionId id, const SessionSlot& slot) {
-  return !slot.loss.library_reports_losses() && connections_.find(id)->wire.is_gateway() &&
-         !MUTANT("loss_trusts_old_gateway");
-}
-
 // A request that the table already has is only being repeated, and must get its original result.
-std::optional<std::string> Requests::retention_refusal(ConnectionId id, const SessionSlot& slot,
-                                                       const protocol::Acquire& acquire) {
-  if (!acquire.recovers() && !is_old_gateway(id, slot)) return std::nullopt;
+std::optional<std::string> Requests::recovery_refusal(ConnectionId id, const SessionSlot& slot,
+                                                      const protocol::Acquire& acquire) {
+  if (!acquire.recovers()) return std::nullopt;
   const State* table = replica_.last_table();
   const auto known = table != nullptr ? table->find_lock(slot.id, acquire.request) : std::nullopt;
-  if (acquire.recovers()) {
-    if (known && (known->flags & base::lock_flag::recovery) != 0) return std::nullopt;
-    return permissions_.why_no_administrator(id, acquire.lockspace);
-  }
-  const bool may_retain =
-      slot.is_ahead_of_table ||
-      (table != nullptr && table->find_retaining(base::bytes_of(acquire.lockspace)) != nullptr);
-  if (known || !may_retain) return std::nullopt;
-  return "this lockd-web is too old for a retaining lockspace, because it does not report lost "
-         "locks; update it to version 0.10.0 or later";
-}
-
-bool Requests::may_be_lost(ConnectionId id, const SessionSlot& slot,
-                           const protocol::Release& release) {
-  if (slot.loss.library_reports_losses()) return slot.loss.lost_at_release(release, false);
-  const State* table = replica_.last_table();
-  const auto lock = table != nullptr ? table->find_lock(slot.id, release.lock) : std::nullopt;
-
-  // A node without a quorum may have missed a new mark.
-  if (is_old_gateway(id, slot) && release.token != Token{} &&
-      (replica_.table() == nullptr ||
-       (lock && table->find_retaining(lock->on.lockspace) != nullptr)))
-    return true;
-  return slot.loss.lost_at_release(
-      release, lock && (lock->mode == dlm::Mode::pw || lock->mode == dlm::Mode::ex));
+  if (known && (known->flags & base::lock_flag::recovery) != 0) return std::nullopt;
+  return permissions_.why_no_administrator(id, acquire.lockspace);
 }
 
 void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire) {
@@ -200,7 +162,7 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire
   if ((acquire.flags & base::lock_flag::any_user) != 0) {
     return answers_.answer(now, *slot, acquire.request, protocol::Answer::invalid);
   }
-  if (const auto why = retention_refusal(id, *slot, acquire))
+  if (const auto why = recovery_refusal(id, *slot, acquire))
     return deny(now, *slot, acquire.request, *why);
   base::LockFlags permission = 0;
   if ((acquire.flags & base::lock_flag::adopt_orphan) != 0) {
@@ -232,7 +194,6 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Release& release
                            ~(base::lock_flag::lost | base::lock_flag::of_whole_failures))) {
     return answers_.answer(now, *slot, release.request, protocol::Answer::invalid);
   }
-  const bool lost = may_be_lost(id, *slot, release);
   const base::LockFlags writes = base::lock_flag::value_block | base::lock_flag::invalidate_value;
   if ((release.flags & writes) != 0 && !MUTANT("value_written_under_right")) {
     rights_.publish(now, slot->id, release.lock);
@@ -244,14 +205,9 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Release& release
     if (released->lent) answers_.tell(now, *slot, *released->lent);
     return;
   }
-  old_libraries_.on(now, slot->id, release);
   protocol::Release ordered = release;
-  if ((release.flags & base::lock_flag::of_whole_failures) != 0) {
-    const MemberSetPtr set = replica_.member_set();
-    if (set == nullptr || set->format < feature::retention.format)
-      ordered.flags &= ~base::lock_flag::of_whole_failures;
-  }
-  ordered.flags |= lost ? base::lock_flag::lost : rights_.wish(now, *slot, release.lock);
+  if ((release.flags & base::lock_flag::lost) == 0)
+    ordered.flags |= rights_.wish(now, *slot, release.lock);
   take(now, *slot, ordered);
 }
 
@@ -315,34 +271,11 @@ void Requests::on(Instant now, ConnectionId id, const protocol::JoinLockspace& j
   take(now, *slot, join);
 }
 
-// Whether the leave would free the locks of another program at once, as it does in a cluster
-// without feature::eviction.
-bool Requests::ends_holders(const SessionSlot& slot, const protocol::LeaveLockspace& leave) {
-  const State* table = replica_.last_table();
-  if (!leave.force || table == nullptr || table->has(feature::eviction)) return false;
-  const Lockspace* lockspace = table->lockspaces().find(leave.lockspace);
-  const LockspaceMember* member = lockspace != nullptr ? lockspace->member(self_.node) : nullptr;
-  if (member == nullptr || member->uses > 1 || MUTANT("old_format_leaves_by_force")) return false;
-  return std::ranges::any_of(lockspace->users, [&](SessionId user) {
-    const Session& session = *table->find(user);
-    if (user == slot.id || session.at.node != self_.node || session.ended()) return false;
-    const SessionSlot* other = slots_.find(user);
-    return table->locks().count_of(user) > 0 || (other != nullptr && !other->unanswered.empty());
-  });
-}
-
 void Requests::on(Instant now, ConnectionId id, const protocol::LeaveLockspace& leave) {
   SessionSlot* slot = hear(now, id, leave);
   if (slot == nullptr) return;
   if (const auto why = permissions_.why_no_administrator(id, leave.lockspace)) {
     return deny(now, *slot, leave.request, *why);
-  }
-  if (ends_holders(*slot, leave)) {
-    return answers_.answer(
-        now, *slot, Reply{leave.request, {}, {}, {}}, protocol::Answer::busy,
-        "other programs in this lockspace hold locks, and a forced leave could free them too early "
-        "until all nodes are updated; stop these programs first, or finish the update with "
-        "\"lockctl format confirm\"");
   }
   rights_.publish_lockspace(now, leave.lockspace);
   take(now, *slot, leave);
@@ -381,10 +314,8 @@ void Requests::on(Instant now, ConnectionId id, const protocol::ConfirmFencing& 
 }
 
 void Requests::on(Instant now, ConnectionId id, const protocol::ConfirmHold& confirm) {
-  SessionSlot* slot = connections_.slot_of(*connections_.find(id));
-  if (slot == nullptr) {
-    return connections_.refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
-  }
+  SessionSlot* slot = connections_.require_session(now, id);
+  if (slot == nullptr) return;
   if (!slot->is_ahead_of_table || MUTANT("outdated_table_confirms_hold")) {
     confirm_hold(now, *slot, confirm.acquire);
   } else if (slot->holds_to_confirm.size() < kHoldsToConfirmMax) {
@@ -399,15 +330,6 @@ void Requests::confirm_hold(Instant now, const SessionSlot& slot, RequestId acqu
   const auto lock = table != nullptr ? table->find_lock(slot.id, acquire) : std::nullopt;
   const bool kept = (lock && lock->granted) || MUTANT("cached_lock_confirmed_unseen");
   answers_.tell(now, slot, protocol::HoldSettled{acquire, kept});
-}
-
-void Requests::submit_delayed(Instant now) {
-  for (const auto& [session, request] : old_libraries_.take_due(now)) {
-    SessionSlot& slot = *slots_.find(session);
-    const auto found = slot.unanswered.find(request);
-    if (found == slot.unanswered.end() || slot.phase != Phase::attached) continue;
-    submit_now(now, slot, request, found->second);
-  }
 }
 
 void Requests::submit_again(Instant now, SessionSlot& slot) {
@@ -505,22 +427,10 @@ void Requests::answer_wait(Instant now, SessionSlot& slot, const Reply& result, 
   answers_.answer(now, slot, result, answer_to(result.status, false));
 }
 
-// The feature that this request needs and the cluster does not have yet, or null.
-const Feature* Requests::missing_feature(const Command::Body& asked) const {
-  const Feature* needed = base::feature_of(asked);
-  const State* table = replica_.table();
-  return needed != nullptr && table != nullptr && !table->has(*needed) ? needed : nullptr;
-}
-
 std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Command::Body& asked,
                                 Status status) {
   if (status == Status::granted || status == Status::queued || status == Status::released)
     return {};
-  if (const Feature* missing = missing_feature(asked);
-      missing != nullptr && status == Status::invalid) {
-    return std::string(missing->name) + " need cluster format " + std::to_string(missing->format) +
-           ": " + base::kFinishUpdate;
-  }
   if (std::string advice = refusal_advice(*replica_.table(), slot.id, asked, status);
       !advice.empty())
     return advice;
@@ -578,7 +488,7 @@ void Requests::answer_from_table(Instant now, SessionSlot& slot, RequestId reque
 // That its search was not finished may have been told to another daemon, or to nobody.
 void Requests::search_again(Instant now, const SessionSlot& slot, const dlm::Wait& wait) {
   if (MUTANT("sessions_search_forgotten")) return;
-  if (replica_.table()->has(feature::shares)) waits_.search(now, slot, wait);
+  waits_.search(now, slot, wait);
 }
 
 void Requests::tell_waiting(Instant now, SessionSlot& slot) {

@@ -16,7 +16,6 @@
 #include "lockd/clients/locks/news.h"
 #include "lockd/clients/locks/waits.h"
 #include "lockd/clients/sessions/answers.h"
-#include "lockd/clients/sessions/old_libraries.h"
 #include "lockd/clients/sessions/outbox.h"
 #include "lockd/clients/sessions/slots.h"
 #include "lockd/replica/replica.h"
@@ -24,14 +23,11 @@
 
 namespace lockd {
 
-inline constexpr const char* kNeedsSession = "this request needs a session; wait for Welcome first";
-
 class Requests {
  public:
   Requests(base::Processor self, Replica& replica, const AccessRules& access, Outbox& outbox,
            Rights& rights, Waits& waits, Slots& slots, Connections& connections, Answers& answers,
-           News& news, OldLibraries& old_libraries, SessionsStatistics& statistics,
-           LockTimes& times)
+           News& news, SessionsStatistics& statistics, LockTimes& times)
       : self_(self),
         replica_(replica),
         permissions_(self.node, replica, access, connections),
@@ -42,7 +38,6 @@ class Requests {
         connections_(connections),
         answers_(answers),
         news_(news),
-        old_libraries_(old_libraries),
         statistics_(statistics),
         times_(times) {}
 
@@ -88,9 +83,6 @@ class Requests {
   // questions about cached locks that have waited for it.
   void submit_again(Instant now, SessionSlot& slot);
 
-  // Orders the requests of old libraries whose delay is over.
-  void submit_delayed(Instant now);
-
   // Reports the current state of queued requests, including grants whose notification was lost with
   // an old table or withheld while the session was an orphan.
   void tell_waiting(Instant now, SessionSlot& slot);
@@ -115,17 +107,11 @@ class Requests {
   }
   void take(Instant now, SessionSlot& slot, RequestId request, Command::Body body);
   void submit(Instant now, const SessionSlot& slot, RequestId request, Command::Body& body);
-  void submit_now(Instant now, const SessionSlot& slot, RequestId request, Command::Body& body);
   bool is_vain_try(const SessionSlot& slot, RequestId request, base::LockFlags flags);
-  bool is_old_gateway(ConnectionId id, const SessionSlot& slot);
-  std::optional<std::string> retention_refusal(ConnectionId id, const SessionSlot& slot,
-                                               const liblock::protocol::Acquire& acquire);
-  bool may_be_lost(ConnectionId id, const SessionSlot& slot,
-                   const liblock::protocol::Release& release);
-  bool ends_holders(const SessionSlot& slot, const liblock::protocol::LeaveLockspace& leave);
+  std::optional<std::string> recovery_refusal(ConnectionId id, const SessionSlot& slot,
+                                              const liblock::protocol::Acquire& acquire);
   void deny(Instant now, SessionSlot& slot, RequestId request, const std::string& why);
   void confirm_hold(Instant now, const SessionSlot& slot, RequestId acquire);
-  const Feature* missing_feature(const Command::Body& asked) const;
   void note_times(Instant now, SessionSlot& slot, const Reply& reply, RequestId lock,
                   const Release* release);
   void answer_from_table(Instant now, SessionSlot& slot, RequestId request, WantedLock wanted);
@@ -144,7 +130,6 @@ class Requests {
   Connections& connections_;
   Answers& answers_;
   News& news_;
-  OldLibraries& old_libraries_;
   SessionsStatistics& statistics_;
   LockTimes& times_;
   LimitAdvice limit_advice_;

@@ -27,14 +27,9 @@ protocol::Leases answer(Instant now, const Replica& replica, std::int32_t clock_
                         const protocol::LeasesQuery& query) {
   const State* table = replica.last_table();
   const LeaseStatus status = replica.leases();
-  protocol::Leases leases{query.query,
-                          table != nullptr && table->lease_terms() != nullptr,
-                          status.node_lease,
-                          status.configured_limit,
-                          status.limit,
-                          status.failover_wait,
-                          status.cold_start_wait,
-                          {}};
+  protocol::Leases leases{
+      query.query,  table != nullptr,     status.node_lease,      status.configured_limit,
+      status.limit, status.failover_wait, status.cold_start_wait, {}};
   for (const SessionId id : query.sessions) {
     protocol::SessionLease& shown = leases.sessions.emplace_back();
     shown.hold_left = replica.hold_left(now, id);

@@ -80,7 +80,7 @@ protocol::Retention answer(const Replica& replica, base::NodeId self, const Read
   }
   if (table == nullptr) return page;
   page.ticket = table->next_token();
-  if (table->has(feature::machines) && query.detailed) {
+  if (query.detailed) {
     for (const Member& member : table->membership()->in_force->members)
       page.machines.push_back({member.id, member.machine, member.replaced});
   }

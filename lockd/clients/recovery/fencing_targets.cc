@@ -41,8 +41,7 @@ std::vector<liblock::protocol::FencingTarget> fencing_targets(const State& table
                                                               base::NodeId self,
                                                               std::span<const Disk> here) {
   const Failure& failure = *table.failures().find(id);
-  const bool has_machines = table.has(feature::machines);
-  const bool may_reboot = has_machines && table.stage_of(id) == base::FailureStage::fencing &&
+  const bool may_reboot = table.stage_of(id) == base::FailureStage::fencing &&
                           (!failure.abandoned || MUTANT("abandoned_lock_causes_reboot")) &&
                           !MUTANT("returned_never_fenced");
   std::vector<liblock::protocol::FencingTarget> targets;
@@ -56,8 +55,8 @@ std::vector<liblock::protocol::FencingTarget> fencing_targets(const State& table
     for (const base::NodeId node : failure.awaited) consider(node, presence_of_member(table, node));
   }
   // An orderly stop spares the node only until it returns.
-  if (!failure.harmless && (failure.cause == FailureCause::lost ||
-                            (failure.cause == FailureCause::stopped && has_machines)))
+  if (!failure.harmless &&
+      (failure.cause == FailureCause::lost || failure.cause == FailureCause::stopped))
     consider(table.find(id)->at.node, presence_of_holder(table, id));
   return targets;
 }

@@ -18,7 +18,7 @@ constexpr std::size_t kFilesPerSweep = 128;
 constexpr unsigned kSweepsForLibrary = 4;
 
 std::span<const base::RetainingLockspace> marks_of(const MemberSetPtr& set) {
-  if (set == nullptr || set->format < feature::machines.format) return {};
+  if (set == nullptr) return {};
   return set->settings.retaining;
 }
 
@@ -100,7 +100,7 @@ bool Notes::may_be_local(const Session& session) const {
 
 void Notes::on_grant(const SessionSlot& slot, RequestId request) {
   const State& table = *replica_.table();
-  if (store_ == nullptr || table.retaining().empty() || !table.has(feature::machines)) return;
+  if (store_ == nullptr || table.retaining().empty()) return;
   const auto lock = table.find_lock(slot.id, request);
   const base::RetainingLockspace* mark = lock ? table.find_retaining(lock->on.lockspace) : nullptr;
   if (mark != nullptr && may_be_local(*table.find(slot.id)) && !MUTANT("grant_without_note"))

@@ -16,16 +16,12 @@ constexpr std::size_t kFailuresPerStep = 4096;
 
 void Vouching::report_if_forwarded(Instant now, const SessionSlot& slot) {
   const Connection* connection = slot.connection ? connections_.find(*slot.connection) : nullptr;
-  const MemberSetPtr set =
-      connection != nullptr && connection->forwarded ? replica_.member_set() : nullptr;
-  if (set != nullptr && set->format >= feature::machines.format &&
-      slot.phase == SessionSlot::Phase::attached)
+  if (connection != nullptr && connection->forwarded && slot.phase == SessionSlot::Phase::attached)
     outbox_.submit(now, Locate{slot.id, slot.generation, false});
 }
 
 bool Vouching::has_work(const State& table) const {
-  return table.has(feature::machines) &&
-         (!table.retaining().empty() || !notes_.empty() || !has_located_all_);
+  return !table.retaining().empty() || !notes_.empty() || !has_located_all_;
 }
 
 void Vouching::advance(Instant now, bool is_serving) {

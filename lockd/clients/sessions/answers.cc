@@ -82,8 +82,7 @@ bool Answers::may_tell(Instant now) const {
 
 protocol::LeaseNote Answers::note(Instant now, SessionSlot& slot) {
   const protocol::LeaseNote note = promise(now, slot);
-  if (LapseDetector* detector = old_libraries_.detector(slot.id)) detector->on_note(note);
-  slot.loss.on_note(now, note);
+  slot.loss.on_note(note);
   return note;
 }
 
@@ -158,22 +157,10 @@ void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, proto
     slot.loss_reported = false;
   }
   reply.note = note(now, slot);
-  if (LapseDetector* detector = old_libraries_.detector(slot.id)) detector->on_reply(reply.request);
   slot.loss.on_reply(reply.request);
   if (answer == protocol::Answer::granted) slot.loss.on_grant();
   reply.advice = advice;
   connections_.send(now, *slot.connection, reply);
-  remind(now, slot, reply.note);
-}
-
-void Answers::remind(Instant now, const SessionSlot& slot, const protocol::LeaseNote& sent) {
-  const auto echo = slot.loss.echo_for_reminder(sent.echo);
-  if (!echo) return;
-  protocol::State reminder;
-  reminder.primary = replica_.table() != nullptr;
-  reminder.generation = base::value(slot.generation);
-  reminder.note = {*echo, sent.remaining};  // It promises less than the note that was sent.
-  tell(now, slot, reminder);
 }
 
 void Answers::welcome(Instant now, SessionSlot& slot) {
@@ -186,10 +173,8 @@ void Answers::welcome(Instant now, SessionSlot& slot) {
   welcome.generation = base::value(slot.generation);
   welcome.lease = config_.lease;
   welcome.primary = replica_.table() != nullptr;
-  old_libraries_.add(slot.id);
   welcome.note = note(now, slot);
-  old_libraries_.detector(slot.id)->on_welcome(welcome.resumed);
-  slot.loss = LossDetector(now, welcome, margin_of(slot));
+  slot.loss = LossDetector(now, welcome);
   tell(now, slot, welcome);
 }
 
@@ -209,7 +194,6 @@ void Answers::tell_state(Instant now, ConnectionId id) {
     state.note = note(now, *slot);
   }
   connections_.send(now, id, state);
-  if (slot != nullptr) remind(now, *slot, state.note);
 }
 
 void Answers::tell_states(Instant now) {

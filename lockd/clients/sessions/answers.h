@@ -6,7 +6,6 @@
 
 #include "lockd/clients/connections/connections.h"
 #include "lockd/clients/recovery/notes.h"
-#include "lockd/clients/sessions/old_libraries.h"
 #include "lockd/clients/sessions/session_slot.h"
 #include "lockd/replica/replica.h"
 
@@ -18,13 +17,11 @@ liblock::protocol::Answer answer_to(Status status, bool to_cancel);
 class Answers {
  public:
   Answers(const SessionsConfig& config, base::NodeId node, Replica& replica,
-          Connections& connections, OldLibraries& old_libraries, Notes& notes,
-          SessionsStatistics& statistics)
+          Connections& connections, Notes& notes, SessionsStatistics& statistics)
       : config_(config),
         node_(node),
         replica_(replica),
         connections_(connections),
-        old_libraries_(old_libraries),
         notes_(notes),
         statistics_(statistics) {}
 
@@ -60,13 +57,11 @@ class Answers {
   base::Duration promise_during_load(Instant now, SessionSlot& slot);
   base::Duration extension_of(Instant now, const SessionSlot& slot) const;
   bool has_ended(const SessionSlot& slot) const;
-  void remind(Instant now, const SessionSlot& slot, const liblock::protocol::LeaseNote& sent);
 
   const SessionsConfig& config_;
   base::NodeId node_;
   Replica& replica_;
   Connections& connections_;
-  OldLibraries& old_libraries_;
   Notes& notes_;
   SessionsStatistics& statistics_;
 };

@@ -1,5 +1,5 @@
-// Tells from the messages of a client whether its deadline may have passed. The daemon knows which
-// deadlines it has sent, and the client's messages show which of them it has certainly received.
+// Tracks the deadline that a client has certainly received. The daemon knows which deadlines it has
+// sent, and the client's messages show which of them have arrived.
 // All times here are readings of the client's clocks.
 #pragma once
 
@@ -17,17 +17,15 @@ class LapseDetector {
   // To be called for every note that the daemon sends.
   void on_note(const liblock::protocol::LeaseNote& note);
 
-  // The last note went out with the Welcome, or with a reply to this request.
-  void on_welcome(bool resumed);
+  // The last note went out with a reply to this request.
   void on_reply(base::RequestId request);
 
-  // A message of the client. Returns true if the deadline may have passed before it was sent.
-  bool on_message(base::Instant stamp, base::RequestId acknowledged, bool is_keepalive);
+  // A message of the client.
+  void on_message(base::Instant stamp, base::RequestId acknowledged, bool is_keepalive);
 
   // The caller has another proof that the client has received this deadline.
   void learn(base::Instant deadline);
   const std::optional<base::Instant>& known() const { return known_; }
-  const std::optional<base::Instant>& last_keepalive() const { return keepalive_; }
 
  private:
   struct Reply {
@@ -40,9 +38,8 @@ class LapseDetector {
   // The first note with the newest echo. Later notes with that echo promise no less.
   liblock::protocol::LeaseNote note_;
 
-  // Deadlines on their way. Any message proves the first, the next keep-alive the second, and an
-  // acknowledgement the third.
-  std::optional<base::Instant> in_welcome_;
+  // Deadlines on their way. The next keep-alive proves the first, and an acknowledgement the
+  // second.
   std::optional<base::Instant> in_keepalive_answer_;
   std::optional<Reply> in_reply_;
 

@@ -26,8 +26,6 @@ std::string lease_limit_advice(base::Duration wanted, base::Duration limit) {
 }
 
 void SessionLeases::ask(Instant now, SessionSlot& slot, const protocol::WantedLease& wanted) {
-  // A connection asks only once, so a client cannot fill the ring with these commands.
-  if (std::exchange(slot.knows_leases, true)) return;
   if (slot.revoked) tell_revocation(now, slot);
   if (wanted.length == base::Duration::zero()) return;
   slot.wanted_lease = wanted;
@@ -38,8 +36,7 @@ void SessionLeases::request(Instant now, SessionSlot& slot) {
   const protocol::WantedLease wanted = *slot.wanted_lease;
   const base::Duration limit = std::min(replica_.leases().limit, protocol::kLeaseMax);
   const base::Duration lease = wanted.or_less ? std::min(wanted.length, limit) : wanted.length;
-  const bool can_rise = slot.final_lease != base::Duration::zero() && lease <= limit;
-  if (!can_rise || lease <= slot.final_lease) return answer(now, slot);
+  if (lease > limit || lease <= slot.final_lease) return answer(now, slot);
 
   // A cache entry waits only for the node's lease [safety rule 89].
   slot.takes_rights = slot.borrows = false;
@@ -64,15 +61,6 @@ void SessionLeases::answer(Instant now, SessionSlot& slot) {
 
 void SessionLeases::refuse(Instant now, SessionSlot& slot, base::Duration wanted) {
   if (!slot.connection) return;
-  const std::string lease = "a lease of " + in_milliseconds(wanted) + " ms";
-  const std::string limit = in_milliseconds(replica_.leases().limit) + " ms";
-  if (slot.final_lease == base::Duration::zero()) {
-    return connections_.refuse(
-        now, *slot.connection, protocol::Refusal::version,
-        lease + " needs cluster format " + std::to_string(feature::session_leases.format) + "; " +
-            base::kFinishUpdate + ". Then raise lease_max_ms in lockd.toml, or ask for at most " +
-            limit);
-  }
   connections_.refuse(now, *slot.connection, protocol::Refusal::limit,
                       lease_limit_advice(wanted, replica_.leases().limit));
 }
@@ -101,7 +89,7 @@ void SessionLeases::on(Instant now, SessionSlot& slot, const SessionRevoked& /*r
 }
 
 void SessionLeases::tell_revocation(Instant now, const SessionSlot& slot) {
-  if (!slot.knows_leases) return;
+  if (!slot.has_capabilities) return;
   answers_.tell(now, slot, protocol::Revoked{revocation_of(*replica_.last_table(), slot.id)});
 }
 

@@ -65,24 +65,24 @@ struct SessionSlot {
   bool awaits_table = false;  // It has sent a request that cannot be judged without the table.
   std::set<base::RequestId> holds_to_confirm;
 
+  // Its client has sent Capabilities over this connection [safety rule 144].
+  bool has_capabilities = false;
+
   // Its client has said over this connection that it accepts cached locks.
   bool takes_rights = false;
-  bool is_outdated = false;  // A request or a keep-alive came before `knows_leases` was set.
 
   // And that it borrows: by these places, which it gets over this connection.
   bool borrows = false;
   std::shared_ptr<liblock::protocol::LentPlaces> places;
 
-  // What its client has asked for and not yet been told, and whether it understands such answers.
+  // What its client has asked for and not yet been told.
   std::optional<liblock::protocol::WantedLease> wanted_lease;
-  bool knows_leases = false;
 
   // By how much the deadlines of its client exceed the node's [safety rule 88].
   base::Duration extension{0};
 
   // These are copied from the table only when it is final, because a command that is delivered in a
-  // transitional configuration may never reach the majority [safety rule 47]. The lease is zero
-  // before feature::session_leases.
+  // transitional configuration may never reach the majority [safety rule 47].
   base::Duration final_lease{0};
   bool revoked = false;
 
@@ -108,7 +108,7 @@ struct SessionSlot {
   base::RequestId acknowledged{};
 
   // A request up to this number may be the repetition of one that is in the order already. Not
-  // known before the first request after a RESUME.
+  // known before the Capabilities that follow a RESUME.
   std::optional<base::RequestId> repeats_up_to;
 
   // Requests without an answer, as commands.

@@ -22,6 +22,20 @@ constexpr std::string_view kRevoked = "it was revoked";
 // A RESUME whose generation was too low is tried again with a higher one, but not for ever.
 constexpr unsigned kOvertakenMax = 8;
 
+// Others see where a program runs.
+std::string text_of_session(const Peer& peer, const std::string& command) {
+  std::string label = command.substr(0, kProgramBytesMax);
+  if (peer.is_local()) return label;
+  label.insert(0, base::kAgentSeparator);
+  const std::size_t used = peer.agent.size() + 1 + label.size();
+  if (!peer.instance.empty() && used < kSessionTextBytesMax) {
+    // The label stays whole, because it can be a leader's value. Names of pods differ at the end.
+    const std::size_t kept = std::min(peer.instance.size(), kSessionTextBytesMax - used);
+    label.insert(0, base::kInstanceSeparator + peer.instance.substr(peer.instance.size() - kept));
+  }
+  return peer.agent + label;
+}
+
 }  // namespace
 
 // ---- How they begin ----
@@ -51,23 +65,6 @@ void Sessions::on(Instant now, ConnectionId id, const protocol::Hello& hello) {
 std::size_t Sessions::per_user_max(std::uint32_t uid) const {
   const State* table = replica_.last_table();
   return table == nullptr ? config_.sessions_per_user_max : table->sessions_per_user(uid);
-}
-
-// Others see where a program runs.
-std::string Sessions::text_of_session(const Peer& peer, const std::string& command) const {
-  std::string label = command.substr(0, kProgramBytesMax);
-  if (peer.is_local()) return label;
-  label.insert(0, base::kAgentSeparator);
-  const MemberSetPtr set = replica_.member_set();
-  const std::size_t used = peer.agent.size() + 1 + label.size();
-  if (set != nullptr && set->format >= feature::agent_instances.format && !peer.instance.empty() &&
-      used < kSessionTextBytesMax) {
-    // The label stays whole, because it can be a leader's value. Names of pods differ at the end.
-    const std::size_t kept = std::min(peer.instance.size(), kSessionTextBytesMax - used);
-    label.insert(0, base::kInstanceSeparator + peer.instance.substr(peer.instance.size() - kept));
-  }
-  if (set != nullptr && set->format >= feature::whole_labels.format) return peer.agent + label;
-  return (peer.agent.substr(0, kProgramBytesMax / 2) + label).substr(0, kProgramBytesMax);
 }
 
 void Sessions::open(Instant now, ConnectionId id, const protocol::Hello& hello) {
@@ -130,7 +127,7 @@ void Sessions::resume(Instant now, ConnectionId id, const protocol::Hello& hello
   slot->silent = false;
   slot->welcome_due = SessionSlot::Welcome::resumed;
   slot->repeats_up_to.reset();
-  slot->takes_rights = slot->borrows = slot->knows_leases = false;
+  slot->has_capabilities = slot->takes_rights = slot->borrows = false;
   slot->wanted_lease.reset();
   slot->loss = {};
   slot->places.reset();

@@ -62,7 +62,6 @@ class Sessions {
   std::size_t per_user_max(std::uint32_t uid = 0) const;
 
  private:
-  std::string text_of_session(const Peer& peer, const std::string& command) const;
   void open(Instant now, ConnectionId id, const liblock::protocol::Hello& hello);
   void resume(Instant now, ConnectionId id, const liblock::protocol::Hello& hello);
   void adopt(Instant now, OpenNumber number, const Session& session);

@@ -149,6 +149,7 @@ struct SessionsStatistics {
   std::uint64_t connections_refused = 0;
   std::uint64_t hello_timeouts = 0;
   std::uint64_t malformed = 0;
+  std::uint64_t old_libraries = 0;  // Connections that were refused [safety rule 144].
   std::uint64_t slow_readers = 0;
   std::uint64_t sessions_opened = 0;
   std::uint64_t sessions_refused = 0;

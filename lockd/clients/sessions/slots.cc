@@ -35,8 +35,6 @@ void SessionSlot::hear(Instant now, base::RequestId client_acknowledged) {
   heard = now;
   silent = false;
   acknowledged = std::max(acknowledged, client_acknowledged);
-  if (repeats_up_to) return;
-  repeats_up_to = RequestId{base::value(client_acknowledged) + liblock::protocol::kRequestWindow};
 }
 
 void SessionSlot::promise(Instant until) {
@@ -82,7 +80,6 @@ void Slots::release(Instant now, SessionId id) {
   count_down(found->second.uid);
   rights_.publish(now, id);
   outbox_.remove_session(id);
-  old_libraries_.forget(id);
   waits_.end_all(found->second);
   times_.release_all(now, found->second.times);
   slots_.erase(found);
@@ -133,27 +130,10 @@ void Slots::count_promises_elsewhere(Instant now, SessionSlot& slot) const {
 void Slots::hear(Instant now, SessionSlot& slot, Instant stamp, RequestId acknowledged,
                  std::optional<RequestId> request) {
   slot.hear(now, acknowledged);
-  slot.is_outdated = !slot.knows_leases;
-  old_libraries_.on_message(now, slot.id, stamp, acknowledged, !request);
   const State* table = replica_.table();
   const bool has_locks = table == nullptr || slot.phase != Phase::attached ||
                          table->locks().count_of(slot.id) > 0 || rights_.may_be_held_by(slot.id);
-  slot.loss.on_message(now, {stamp, acknowledged, request, slot.unanswered.empty(), has_locks});
-}
-
-void Slots::note_old_library(SessionSlot& slot, RequestId last) const {
-  const Session* session = replica_.table() != nullptr ? replica_.table()->find(slot.id) : nullptr;
-  slot.loss.on_old_library(last, session != nullptr && (last <= session->acknowledged ||
-                                                        session->reply(last) != nullptr));
-}
-
-std::vector<ConnectionId> Slots::connections_of_old_libraries() const {
-  std::vector<ConnectionId> found;
-  for (const auto& [id, slot] : slots_) {
-    if (slot.connection && slot.is_outdated && !slot.knows_leases)
-      found.push_back(*slot.connection);
-  }
-  return found;
+  slot.loss.on_message(now, {stamp, acknowledged, !request, slot.unanswered.empty(), has_locks});
 }
 
 void Slots::order_close(Instant now, SessionSlot& slot) {
@@ -161,8 +141,7 @@ void Slots::order_close(Instant now, SessionSlot& slot) {
   order_close(now, slot, lost ? Close::Cause::lost : Close::Cause::orderly);
 }
 
-// The CLOSE must not change the meaning of a release that is not ordered yet [safety rule 102]. An
-// old library's release may still be delayed, and a second copy has no effect.
+// The CLOSE must not change the meaning of a release that is not ordered yet [safety rule 102].
 void Slots::order_close(Instant now, SessionSlot& slot, Close::Cause cause) {
   if (std::ranges::any_of(slot.unanswered, is_release_of_lost_lock) &&
       !MUTANT("loss_dropped_with_delayed_release"))
@@ -170,14 +149,6 @@ void Slots::order_close(Instant now, SessionSlot& slot, Close::Cause cause) {
   if (cause == Close::Cause::orderly && aborts_retained_work(slot, replica_.last_table()) &&
       !MUTANT("abort_dropped_at_close"))
     cause = Close::Cause::exited;
-  if (cause != Close::Cause::orderly && old_libraries_.detector(slot.id) != nullptr) {
-    for (auto& [request, body] : slot.unanswered) {
-      auto* release = std::get_if<Release>(&body);
-      if (release == nullptr) continue;
-      release->request = {slot.id, slot.generation, request, slot.acknowledged};
-      outbox_.submit(now, body);
-    }
-  }
   slot.phase = Phase::closing;
   slot.unanswered.clear();
   slot.times.asked.clear();

@@ -10,7 +10,6 @@
 #include "lockd/clients/cache/rights.h"
 #include "lockd/clients/locks/lock_times.h"
 #include "lockd/clients/locks/waits.h"
-#include "lockd/clients/sessions/old_libraries.h"
 #include "lockd/clients/sessions/outbox.h"
 #include "lockd/clients/sessions/session_slot.h"
 #include "lockd/clients/sessions/sessions_config.h"
@@ -21,12 +20,11 @@ namespace lockd {
 class Slots {
  public:
   Slots(const Replica& replica, Outbox& outbox, Rights& rights, Waits& waits,
-        OldLibraries& old_libraries, SessionsStatistics& statistics, LockTimes& times)
+        SessionsStatistics& statistics, LockTimes& times)
       : replica_(replica),
         outbox_(outbox),
         rights_(rights),
         waits_(waits),
-        old_libraries_(old_libraries),
         statistics_(statistics),
         times_(times) {}
 
@@ -59,11 +57,6 @@ class Slots {
   void hear(Instant now, SessionSlot& slot, Instant stamp, RequestId acknowledged,
             std::optional<RequestId> request);
 
-  // Records that the client's library does not report losses, and has made requests up to `last`.
-  void note_old_library(SessionSlot& slot, RequestId last) const;
-
-  std::vector<ConnectionId> connections_of_old_libraries() const;
-
   // Handles a closed or broken connection whose client may still be running and relying on its
   // locks. Its deadline is not extended, but it may resume. The session is closed when the last
   // deadline has passed [safety rule 10].
@@ -95,7 +88,6 @@ class Slots {
   Outbox& outbox_;
   Rights& rights_;
   Waits& waits_;
-  OldLibraries& old_libraries_;
   SessionsStatistics& statistics_;
   LockTimes& times_;
   std::map<SessionId, SessionSlot> slots_;

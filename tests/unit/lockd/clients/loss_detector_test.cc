@@ -9,7 +9,6 @@ namespace lockd::detector_test {
 namespace {
 
 namespace protocol = liblock::protocol;
-namespace flag = base::lock_flag;
 using namespace std::chrono_literals;
 using base::Duration;
 using base::RequestId;
@@ -23,9 +22,9 @@ struct Conversation {
     welcome.resumed = resumed;
     welcome.lease = kValid;
     welcome.note = note();
-    detector = LossDetector(now(), welcome, 200ms);
+    detector = LossDetector(now(), welcome);
     if (resumed) return;
-    detector.on_current_library();
+    detector.on_capabilities();
     detector.on_grant();
   }
 
@@ -40,25 +39,22 @@ struct Conversation {
 
   void keep_alive(Duration after = 400ms, Duration remaining = kValid) {
     time += after;
-    detector.on_message(now(), {stamp(), {}, {}, true});
-    detector.on_note(now(), note(remaining));
+    detector.on_message(now(), {stamp(), {}, true, true});
+    detector.on_note(note(remaining));
   }
   void idle(int keepalives) {
     for (int i = 0; i < keepalives; ++i) keep_alive();
   }
-  void request(std::uint64_t in_flight = 1, bool has_locks = true) {
+  void request(bool has_locks = true) {
     time += 1ms;
     const RequestId id{++last};
-    detector.on_message(now(), {stamp(), RequestId{last - in_flight}, id, true, has_locks});
-    detector.on_note(now(), note());
+    detector.on_message(now(), {stamp(), RequestId{last - 1}, false, true, has_locks});
+    detector.on_note(note());
     detector.on_reply(id);
   }
 
-  bool release_is_lost(bool writes = false, base::LockFlags flags = 0) const {
-    return detector.lost_at_release({RequestId{1}, base::Token{7}, flags}, writes);
-  }
   bool exit_is_lost(Duration after = 0s) const { return detector.lost_at_exit(now() + after); }
-  bool close_is_lost() const { return detector.lost_at_close(now(), {}); }
+  bool close_is_lost() const { return detector.lost_at_close({}); }
 
   Duration time = 10s;
   Duration delay = 0s;
@@ -71,8 +67,7 @@ TEST_CASE("loss: a client that renews in time is never suspected, even if its cl
   for (int i = 0; i < 2000; ++i) {
     client.delay += 1ms;
     client.keep_alive();
-    REQUIRE_FALSE(
-        (client.exit_is_lost(400ms) || client.close_is_lost() || client.release_is_lost()));
+    REQUIRE_FALSE((client.exit_is_lost(400ms) || client.close_is_lost()));
   }
 }
 
@@ -104,11 +99,9 @@ TEST_CASE("loss: either clock can end a long lease, and the client's may be fast
 
 TEST_CASE("loss: a reported loss counts until the library withdraws it") {
   Conversation client;
-  CHECK(client.detector.lost_at_close(client.now(), {true}));
+  CHECK(client.detector.lost_at_close({true}));
   client.detector.on_loss_report(2);
   client.idle(10);
-  CHECK(client.release_is_lost(true, flag::lost));
-  CHECK_FALSE(client.release_is_lost(true, flag::invalidate_value));
   CHECK(client.exit_is_lost());
   CHECK(client.close_is_lost());
   client.detector.on_loss_report(0);
@@ -117,23 +110,20 @@ TEST_CASE("loss: a reported loss counts until the library withdraws it") {
 }
 
 TEST_CASE("loss: a resumed client is suspected until it shows that it has lost nothing") {
-  CHECK(LossDetector().lost_at_close({}, {}));
+  CHECK(LossDetector().lost_at_exit({}));
   Conversation client(true);
   CHECK(client.exit_is_lost());
-  CHECK(client.close_is_lost());
-  client.detector.on_current_library();
-  CHECK_FALSE(client.release_is_lost());
+  client.detector.on_capabilities();
   CHECK_FALSE(client.exit_is_lost());
 }
 
 TEST_CASE("loss: a deadline that passes while the client has no locks means nothing") {
   Conversation client;
   client.time += 1min;
-  client.request(1, false);
+  client.request(false);
   CHECK_FALSE(client.detector.lost_at_expiry());
   client.detector.on_grant();
   client.request();
-  CHECK_FALSE(client.release_is_lost());
   CHECK_FALSE(client.close_is_lost());
   CHECK(client.detector.lost_at_expiry());
 }

@@ -3,7 +3,9 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <vector>
 
+#include "tests/unit/has.h"
 #include "tests/unit/lockd/clients/rights_rig.h"
 
 namespace lockd::test {
@@ -212,6 +214,116 @@ TEST_CASE("a conversion that is granted after a forced leave frees nothing [safe
   reader.release(other.request, other.token);
   promise.check_rival_waits();
 }
+
+// ---- Old libraries ----
+
+// Sends a frame of a type that the codec does not know any more, with fields of zeros.
+void send_retired(Client& client, std::uint8_t type, std::uint8_t field_bytes) {
+  base::Buffer frame;
+  base::ByteWriter writer(frame);
+  writer.u32(1U + field_bytes);
+  writer.u8(type);
+  frame.resize(frame.size() + field_bytes);
+  client.send_bytes(frame);
+}
+
+// The program, the log and the counter all report the refusal.
+void check_refused_as_old(Cluster& cluster, Client& client) {
+  const auto refused = client.next<protocol::Refused>();
+  REQUIRE(refused);
+  CHECK(refused->error == protocol::Refusal::version);
+  CHECK(has(refused->advice, "too old for this daemon"));
+  CHECK(has(refused->advice, "update the library"));
+  CHECK(client.closed);
+  CHECK(std::ranges::count_if(cluster.events, [&](const DaemonEvent& event) {
+          const auto* logged = std::get_if<ClientRefused>(&event);
+          return logged != nullptr && logged->advice == refused->advice;
+        }) == 1);
+  Client& query = cluster.connect(client.node());
+  query.hello(protocol::HelloKind::query);
+  query.send(protocol::StatusQuery{});
+  const std::vector counters = query.next<protocol::Status>().value().counters;
+  CHECK(std::ranges::count(counters, protocol::Counter{"clients_outdated", 1}) == 1);
+}
+
+TEST_CASE("an old library is refused, and its locks wait for the margin [safety rule 144]") {
+  Promise promise;
+  promise.hold(false);
+  promise.holder->hang_up(HangUp::broken);
+  Client& old = promise.resume_at(1, false);
+  SUBCASE("it releases a lock, which it may have lost") {
+    old.release(promise.lock.request, promise.lock.token);
+  }
+  SUBCASE("it renews its lease") {
+    old.keepalive();
+  }
+  SUBCASE("it closes its session") {
+    old.send(protocol::Close{});
+  }
+  SUBCASE("it sends UNDER-RIGHTS") {
+    send_retired(old, 42, 9);
+  }
+  SUBCASE("it sends the short CAPABILITIES") {
+    send_retired(old, 57, 10);
+  }
+  check_refused_as_old(promise.cluster, old);
+
+  // The program hangs up when it is refused, which must not look like its exit.
+  promise.cluster.daemon(1).handle_hang_up(promise.cluster.now, old.connection(),
+                                           HangUp::closed_by_client);
+  promise.check_rival_waits();
+}
+
+TEST_CASE("a new session uses nothing before it has sent CAPABILITIES [safety rule 144]") {
+  const protocol::AskedHeader first{RequestId{1}, {}, {}};
+  const std::vector<protocol::Request> requests{
+      protocol::Acquire{first, {"default", "a"}},
+      protocol::JoinLockspace{first, {protocol::JoinKind::create, 0666, "space"}},
+      protocol::BarrierCancel{first, {{"default", "barrier"}}},
+      protocol::BarrierConfirm{},
+      protocol::BarrierMore{},
+      protocol::ConfirmHold{RequestId{1}}};
+  for (const protocol::Request& request : requests) {
+    Cluster cluster(1);
+    Client& old = cluster.connect(0, 0);
+    old.answers_welcome = false;
+    old.hello();
+    const std::uint64_t commands = cluster.daemon(0).replica().last_command();
+    old.send(request);
+    CHECK(cluster.daemon(0).replica().last_command() == commands);
+    check_refused_as_old(cluster, old);
+  }
+}
+
+TEST_CASE("a member that sends the short GROUP-ENTER is refused [safety rule 144]") {
+  Cluster cluster(1);
+  Client& old = cluster.connect(0);
+  old.hello(protocol::HelloKind::evs);
+  send_retired(old, 156, 43);
+  check_refused_as_old(cluster, old);
+}
+
+TEST_CASE("what 0.11.0 sends before or without CAPABILITIES is accepted [safety rule 144]") {
+  Promise promise;
+  promise.hold(false);
+  Client& resumed = promise.resume_at(1, false);
+  resumed.send(protocol::LocksLost{1, {promise.lock.request}});
+  resumed.introduce();
+  RightsRig::give(resumed, promise.lock);
+
+  for (const protocol::HelloKind kind : {protocol::HelloKind::query, protocol::HelloKind::evs}) {
+    Client& client = promise.cluster.connect(1);
+    client.hello(kind);
+    client.send(protocol::ProcessId{client.pid});
+    client.keepalive();
+    client.send(protocol::OldClientsQuery{7});
+    CHECK(client.next<protocol::OldClients>().value().query == 7);
+    client.send(protocol::Close{});
+  }
+  CHECK(promise.cluster.daemon(1).clients().statistics().connections_refused == 0);
+}
+
+// ---- Limits and permissions ----
 
 TEST_CASE("the retry of a cached grant is granted, even if the table would refuse a new lock") {
   RightsRig rig;
