@@ -52,7 +52,7 @@ void encode_group_message(std::span<const GroupKey> groups, base::Bytes payload,
 // again: its memory stays.
 bool decode_group_message(base::Bytes bytes, GroupMessage& message);
 
-// From format 12 on, a sender that has entered one of the groups uses this form instead.
+// A sender that has entered one of the groups uses this form instead.
 void encode_member_message(std::span<const GroupKey> groups, const MemberHeader& header,
                            base::Bytes payload, base::Buffer& out);
 bool decode_member_message(base::Bytes bytes, GroupMessage& message);

@@ -38,15 +38,14 @@ base::Result<std::uint64_t, EnterError> ProcessGroups::enter(const Entrant& entr
   if (const auto error = conflict(entrant, place)) return base::error(*error);
   const Members* const members = members_of(place.group);
   const auto places = places_.find(entrant.receiver);
-  if (own_.size() >= limits().all ||
-      usage(entrant.user, place.group).in_group >= limits().in_group ||
+  if (own_.size() >= kProcessLimits.all ||
+      usage(entrant.user, place.group).in_group >= kProcessLimits.in_group ||
       (members != nullptr && members->size() >= kViewMembersMax) ||
       (places != places_.end() && places->second.size() >= kGroupsMax)) {
     return base::error(EnterError::too_many);
   }
-  CHECK(numbered_ || !entrant.is_member);
   if (MUTANT("member_number_reused") && own_.empty()) next_number_ = kFirstMemberNumber;
-  place.number = numbered_ ? next_number_++ : place.pid;
+  place.number = next_number_++;
   own_.emplace(place, Own{entrant, process.copy});
   ++of_user_[entrant.user];
   places_[entrant.receiver].insert(place);
@@ -62,7 +61,7 @@ std::optional<EnterError> ProcessGroups::conflict(const Entrant& entrant,
   for (auto at = own_.lower_bound({place.group, place.pid, 0}); at != end; ++at) {
     const Own& own = at->second;
     const bool same_process = entrant.process && entrant.process == own.entrant.process;
-    if (!numbered_ || same_process || own.entrant.receiver == entrant.receiver ||
+    if (same_process || own.entrant.receiver == entrant.receiver ||
         MUTANT("members_identified_by_pid"))
       return own.leaves ? EnterError::leaving : EnterError::there_already;
   }
@@ -113,18 +112,17 @@ bool ProcessGroups::must_wait(ReceiverId receiver) const {
 }
 
 std::optional<base::Buffer> ProcessGroups::poll_word(std::size_t most) {
-  const bool sends_copies = numbered_ && (sends_copies_ || ring_uses_copies_);
   if (list_due_) {
-    base::Buffer list = encode(ProcessWord{ring_, own_list(), numbered_, sends_copies});
+    base::Buffer list = encode(ProcessWord{ring_, own_list(), true, has_member_set_});
     if (list.size() > most) return std::nullopt;
     list_due_ = false;
     return list;
   }
   if (!settled_ || sent_ == wanted_.size()) return std::nullopt;
-  const bool numbered = numbered_ && !std::holds_alternative<StopOrder>(wanted_[sent_]);
+  const bool numbered = !std::holds_alternative<StopOrder>(wanted_[sent_]);
   // A ring without any list settles before its quorum is known, but a member's view needs that.
   if (numbered && !epoch_ && !MUTANT("member_enters_before_quorum")) return std::nullopt;
-  const bool has_copy = sends_copies && std::holds_alternative<ProcessEnters>(wanted_[sent_]);
+  const bool has_copy = std::holds_alternative<ProcessEnters>(wanted_[sent_]);
   base::Buffer word = encode(ProcessWord{ring_, wanted_[sent_], numbered, has_copy});
   if (word.size() > most) return std::nullopt;
   ++sent_;
@@ -209,7 +207,6 @@ void ProcessGroups::on_quorum(std::uint64_t attempt, CopyIdSupport support) {
   ring_uses_copies_ = support == CopyIdSupport::in_use ||
                       (support == CopyIdSupport::all_can_read && has_list_with_copies_);
   if (!ring_uses_copies_ || MUTANT("copy_ids_stay_withheld")) withholders_.clear();
-  if (withholders_.contains(self_)) list_due_ = true;
   if (withholders_.empty()) settle();
 }
 
@@ -221,7 +218,7 @@ void ProcessGroups::on_word(const Processor& sender, base::Bytes bytes) {
   }
   if (word->ring != ring_ && !MUTANT("process_words_of_any_ring")) return;
   if (word->numbered) {
-    numbered_ = always_lists_ = true;
+    always_lists_ = true;
     if (std::holds_alternative<ProcessList>(word->body)) has_numbered_list_ = true;
   }
   std::visit(

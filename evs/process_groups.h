@@ -111,25 +111,18 @@ class ProcessGroups {
  public:
   explicit ProcessGroups(const Processor& self) : self_(self), known_{self} {}
 
-  // The cluster has format 12. A numbered word from another node proves the same.
-  void use_numbers() { numbered_ = true; }
-  bool is_numbered() const { return numbered_; }
-  const ProcessLimits& limits() const {
-    return numbered_ ? kProcessLimits : kUnnumberedProcessLimits;
-  }
-
-  // Says whether the cluster has format 13 now. Only then do this node's words carry copy ids.
-  void send_copies(bool sends) { sends_copies_ = sends; }
+  // The node has a member set, which it needs before a process may enter. Until then it does not
+  // know the cluster's format, so its empty lists do not claim that the ring uses copy ids.
+  void on_member_set() { has_member_set_ = true; }
 
   struct Entrant {
     ReceiverId receiver{};
     std::uint32_t user = 0;  // It is stored only for usage().
 
     // Receivers with the same value and the same process id exclude each other from a group.
-    // Without numbers, the process id alone does.
     std::optional<std::uint64_t> process{};
 
-    bool is_member = false;  // It wants the views of docs/concepts/groups.md, which need numbers.
+    bool is_member = false;  // It wants the views of docs/concepts/groups.md.
   };
 
   // Requests that a local process enter a group, and returns its number. A view reports completion.
@@ -170,8 +163,8 @@ class ProcessGroups {
 
   // Call this once in each ring, at the safe message that decides its quorum, after on_other().
   // `attempt` is the number of the epoch that the ring tries to begin, or 0 without a quorum.
-  // If a node has withheld copy ids that the ring uses, the groups settle only after its second
-  // list. Send that one as a safe message.
+  // A node of 0.11.0 that has missed the rise to format 13 withholds its copy ids. If the ring uses
+  // them, the groups settle only after its second list.
   void on_quorum(std::uint64_t attempt, CopyIdSupport support = CopyIdSupport::none);
   bool knows_quorum() const { return epoch_.has_value(); }
 
@@ -279,9 +272,8 @@ class ProcessGroups {
   bool transitional_ = false;
   base::ViewId view_id_;  // All groups share the counter.
 
-  bool numbered_ = false;
   bool always_lists_ = false;
-  bool sends_copies_ = false;
+  bool has_member_set_ = false;
   std::uint64_t next_number_ = kFirstMemberNumber;
   std::uint64_t history_ = 0;  // See ProcessList.
   std::uint64_t highest_attempt_ = 0;

@@ -26,7 +26,6 @@ struct ProcessLimits {
   std::size_t in_group = 0;
 };
 constexpr ProcessLimits kProcessLimits{4096, 1024};
-constexpr ProcessLimits kUnnumberedProcessLimits{1024, 64};  // These apply below format 12.
 
 // The limit of one group in the whole ring.
 constexpr std::size_t kViewMembersMax = 4096;
@@ -81,8 +80,7 @@ struct ProcessList {
   std::uint64_t highest_attempt = 0;  // See ProcessGroups::on_quorum().
 
   static void fields(auto& io, auto& v) {
-    io.long_list("processes", v.processes,
-                 io.grown() ? kProcessLimits.all : kUnnumberedProcessLimits.all);
+    io.long_list("processes", v.processes, kProcessLimits.all);
     if (!io.grown()) return;
     io("history", v.history);
     io("highest_attempt", v.highest_attempt);
@@ -130,7 +128,10 @@ struct ProcessWord {
 
   base::RingId ring;  // The message is ignored if it is ordered in any other ring.
   Body body;
-  bool numbered = false;  // The word has the fields of format 12. A StopOrder never has.
+
+  // The word has the fields of format 12. A StopOrder never has. Other words lack them only if they
+  // come from a node of 0.11.0 that has missed the rise of the format.
+  bool numbered = false;
 
   // The copy ids of the processes follow the body (format 13). Only a numbered ProcessList or
   // ProcessEnters can have them.

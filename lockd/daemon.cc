@@ -119,11 +119,9 @@ std::optional<Outgoing> Daemon::poll_multicast(std::size_t room) {
   PayloadKind kind = PayloadKind::replica;
   if (room == 0) return std::nullopt;
   // First of all: a member that has said something else has no processes.
-  const bool is_second_list =
-      instances_.processes().list_due() && instances_.processes().knows_quorum();
   if (auto process_word = instances_.poll_process_word(room - 1)) {
     kind = PayloadKind::process;
-    next.service = is_second_list ? evs::Service::safe : evs::Service::agreed;
+    next.service = evs::Service::agreed;
     next.payload = std::move(*process_word);
   } else if (instances_.processes().list_due()) {
     return std::nullopt;  // It needs more room.
@@ -134,7 +132,7 @@ std::optional<Outgoing> Daemon::poll_multicast(std::size_t room) {
   } else if (auto message = replica_.poll_multicast(room - 1)) {
     next.payload = std::move(*message);
     if (MUTANT("grant_on_agreed")) next.service = evs::Service::agreed;
-  } else if (auto word = instances_.poll_word(room - 1, knows_group_pauses(replica_))) {
+  } else if (auto word = instances_.poll_word(room - 1)) {
     kind = PayloadKind::flow;
     next.service = evs::Service::unordered;
     next.payload = std::move(*word);
@@ -160,7 +158,7 @@ void Daemon::handle_evidence(Instant now, const evs::TokenEvidence* evidence) {
   report_results(now);
   clients_.advance(now);
   if (clients_.has_work_left(now)) results_left_at_ = now.boot;
-  instances_.follow_format(replica_);
+  if (replica_.member_set() != nullptr) instances_.on_member_set();
   instances_.watch_readers(now,
                            [this](ConnectionId id) { return clients_.instances().reading(id); });
   if (const auto quorum = instances_.review_quorum(now, replica_.phase())) {

@@ -11,7 +11,7 @@ const State* CopyClients::table(Instant now) const {
 void CopyClients::on(Instant now, ConnectionId id, const protocol::GroupEnter& wish) {
   if (!clients_.enter(now, id, wish)) return;
   if (wish.role != base::MemberRole::stateless) own_.on_entry(id, wish);
-  if (wish.detailed) claims_.add(id, wish.group, table(now));
+  claims_.add(id, wish.group, table(now));
 }
 
 void CopyClients::on(Instant now, ConnectionId id, const protocol::EvsExit& wish) {

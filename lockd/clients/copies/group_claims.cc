@@ -55,9 +55,7 @@ GrantVerdict::Outcome listing_of(const State& table, const base::GroupKey& group
 }  // namespace
 
 void GroupClaims::add(ConnectionId id, const base::GroupKey& group, const State* table) {
-  Outcome outcome = table != nullptr ? listing_of(*table, group) : Outcome::unknown;
-  if (table == nullptr && replica_.member_set()->format < feature::group_grants.format)
-    outcome = Outcome::unlisted;
+  const Outcome outcome = table != nullptr ? listing_of(*table, group) : Outcome::unknown;
   members_[id] = {group, instances_.id_of_member(id), outcome};
   Group& local = groups_[group];
   local.members.insert(id);
@@ -197,8 +195,7 @@ GroupClaims::Decision GroupClaims::decide(Instant now, const State& table, Conne
   const evs::ProcessGroups& processes = instances_.processes();
   const evs::ProcessGroups::Members* present = processes.members_of(member.group);
   GrantVerdict postponed{{}, Outcome::postponed};
-  if (!table.has(feature::group_grants) || !processes.uses_grants(member.group) ||
-      present == nullptr || !present->contains(member.id))
+  if (!processes.uses_grants(member.group) || present == nullptr || !present->contains(member.id))
     return postponed;
   const bool asks = claim.purpose == Purpose::ask;
   if (!asks && !present->at(member.id).has_state()) return postponed;

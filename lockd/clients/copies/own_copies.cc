@@ -24,10 +24,6 @@ UpdateCopies::Update as_update(const CopyEntry& entry) {
 
 void OwnCopies::on_entry(ConnectionId id, const liblock::protocol::GroupEnter& wish) {
   const base::MemberId member = instances_.id_of_member(id);
-  if (wish.copy.number == 0) {
-    old_entrants_[id] = {wish.group, member};
-    return;
-  }
   const CopyKey key{wish.group, wish.copy.number};
   if (const auto other = own_.find(key); other != own_.end()) {
     if (wish.copy.connection < other->second.entry.id.connection) return;
@@ -63,7 +59,6 @@ void OwnCopies::on_close_by_client(ConnectionId id) {
 }
 
 void OwnCopies::on_disconnection(Instant now, ConnectionId id) {
-  old_entrants_.erase(id);
   const auto found = keys_.find(id);
   if (found == keys_.end()) return;
   const CopyKey key = found->second;
@@ -140,47 +135,12 @@ void OwnCopies::submit_corrections(Instant now, const GroupCopies& table) {
   }
 }
 
-// The node of a member without a copy id does this.
-void OwnCopies::drop_if_unprotected(Instant now, const base::GroupKey& group,
-                                    const GroupRecord& record) {
-  const evs::ProcessGroups& processes = instances_.processes();
-  if (processes.uses_grants(group) || !processes.settled()) return;
-  const evs::ProcessGroups::Members& members = *processes.members_of(group);
-  const auto end = members.upper_bound({self_, UINT64_MAX});
-  const auto old = std::find_if(members.lower_bound({self_, 0}), end,
-                                [](const auto& member) { return member.second.lacks_copy_id(); });
-  if (old == end ||
-      !submit(now, {group, {}, {{0, record.generation}}, UpdateCopies::Cause::old_library}))
-    return;
-  CopiesGivenUp event{group, UpdateCopies::Cause::old_library, record.entries.size()};
-  if (const Connection* connection =
-          connections_.find(ConnectionId{base::value(*old->second.receiver)}))
-    event.by = connection->wire.peer();
-  connections_.report(std::move(event));
-}
-
-// Such a member could confirm a write and leave again between two sweeps.
-void OwnCopies::watch_old_entrants(Instant now, const GroupCopies& table) {
-  std::set<base::GroupKey> entered;
-  std::erase_if(old_entrants_, [&](const auto& entrant) {
-    const auto& [group, member] = entrant.second;
-    const evs::ProcessGroups::Members* members = instances_.processes().members_of(group);
-    if (members == nullptr || !members->contains(member)) return false;
-    entered.insert(group);
-    return true;
-  });
-  for (const base::GroupKey& group : entered) {
-    if (const GroupRecord* record = table.find(group)) drop_if_unprotected(now, group, *record);
-  }
-}
-
-void OwnCopies::sweep(Instant now, const GroupCopies& table) {
+void OwnCopies::sweep(const GroupCopies& table) {
   if (next_swept_ == CopyKey{}) swept_digest_ = table.digest();
   std::size_t visited = 0;
   for (auto at = table.all().lower_bound(next_swept_.first); at != table.all().end(); ++at) {
     const auto& [group, record] = *at;
     const std::uint64_t first = group == next_swept_.first ? next_swept_.second : 0;
-    if (first == 0) drop_if_unprotected(now, group, record);
     for (auto entry = record.entries.lower_bound(first); entry != record.entries.end(); ++entry) {
       next_swept_ = {group, entry->first};
       if (++visited > config_.sessions_per_step) return;
@@ -194,7 +154,6 @@ void OwnCopies::sweep(Instant now, const GroupCopies& table) {
 void OwnCopies::advance(Instant now, bool is_serving) {
   for (const CopyKey& key : proofs_.advance(now, is_serving)) changed_.insert(key);
   const GroupCopies* table = is_serving ? &replica_.table()->group_copies() : nullptr;
-  if (table != nullptr && !old_entrants_.empty()) watch_old_entrants(now, *table);
   if (table == nullptr || table->all().empty()) {
     changed_.clear();
     next_swept_ = {};
@@ -207,7 +166,7 @@ void OwnCopies::advance(Instant now, bool is_serving) {
     return last_step_ + (is_current ? config_.lease / 8 : kSweepStepPause);
   };
   if (now.boot >= next_step()) {
-    sweep(now, *table);
+    sweep(*table);
     last_step_ = now.boot;
   }
   if (!changed_.empty()) submit_corrections(now, *table);

@@ -1,5 +1,5 @@
-// Keeps the table's entries of this node's copies up to date, and ends them on proof. It also drops
-// a record that an old library has made useless (docs/internals/group-grants.md).
+// Keeps the table's entries of this node's copies up to date, and ends them on proof
+// (docs/internals/group-grants.md).
 #pragma once
 
 #include <cstdint>
@@ -54,10 +54,8 @@ class OwnCopies {
   void disconnect(ConnectionId id, bool has_ended);
   Correction correction_of(const base::GroupKey& group, const CopyEntry& entry) const;
   bool is_of_removed_node(const CopyEntry& entry) const;
-  void sweep(Instant now, const GroupCopies& table);
+  void sweep(const GroupCopies& table);
   void submit_corrections(Instant now, const GroupCopies& table);
-  void watch_old_entrants(Instant now, const GroupCopies& table);
-  void drop_if_unprotected(Instant now, const base::GroupKey& group, const GroupRecord& record);
   bool submit(Instant now, const UpdateCopies& command);
 
   const SessionsConfig& config_;
@@ -70,9 +68,6 @@ class OwnCopies {
   // These know only the latest connection of each copy.
   std::map<CopyKey, Own> own_;
   std::map<ConnectionId, CopyKey> keys_;
-
-  // These members have a state but no copy id, and are not in the view yet.
-  std::map<ConnectionId, std::pair<base::GroupKey, base::MemberId>> old_entrants_;
 
   std::set<CopyKey> changed_;  // Their entries may be wrong.
   std::optional<std::uint64_t> last_command_;

@@ -10,12 +10,11 @@ namespace lockd {
 
 namespace {
 
-enum class PauseKind : std::uint8_t { none = 0, all_groups = 1, listed_groups = 2 };
+enum class PauseKind : std::uint8_t { none = 0, listed_groups = 2 };
 
 }  // namespace
 
 base::Buffer GroupFlow::encode(const Word& word) {
-  if (word.all_groups) return {static_cast<std::byte>(PauseKind::all_groups)};
   if (word.groups.empty()) return {static_cast<std::byte>(PauseKind::none)};
   base::Buffer bytes;
   base::ByteWriter writer(bytes);
@@ -28,7 +27,8 @@ base::Buffer GroupFlow::encode(const Word& word) {
 std::optional<GroupFlow::Word> GroupFlow::decode(base::Bytes bytes) {
   base::ByteReader reader(bytes);
   const auto kind = static_cast<PauseKind>(reader.u8());
-  Word word{kind == PauseKind::all_groups};
+  if (kind != PauseKind::none && kind != PauseKind::listed_groups) return std::nullopt;
+  Word word;
   if (kind == PauseKind::listed_groups) {
     word.groups.resize(reader.count16(kWordGroupsMax));
     for (base::GroupKey& group : word.groups) {
@@ -38,7 +38,7 @@ std::optional<GroupFlow::Word> GroupFlow::decode(base::Bytes bytes) {
         std::ranges::adjacent_find(word.groups, std::greater_equal()) == word.groups.end();
     if (word.groups.empty() || !ascending) return std::nullopt;
   }
-  if (kind > PauseKind::listed_groups || !reader.finish()) return std::nullopt;
+  if (!reader.finish()) return std::nullopt;
   return word;
 }
 
@@ -117,7 +117,7 @@ base::Duration GroupFlow::paused_until(std::span<const base::GroupKey> groups) c
     const bool listed = std::ranges::any_of(groups, [&](const base::GroupKey& group) {
       return std::ranges::binary_search(pause.word.groups, group);
     });
-    if (listed || pause.word.all_groups || MUTANT("groups_pause_holds_all")) {
+    if (listed || MUTANT("groups_pause_holds_all")) {
       until = std::max(until, pause.until);
     }
   }

@@ -38,7 +38,6 @@ class GroupFlow {
 
   // The word on the ring. It replaces the sender's previous word, and an empty one ends its pause.
   struct Word {
-    bool all_groups = false;               // The only pause that formats 1 to 5 know.
     std::vector<base::GroupKey> groups{};  // In ascending order.
 
     friend bool operator==(const Word&, const Word&) = default;

@@ -142,7 +142,7 @@ void InstanceClients::prepare_entry(ConnectionId id) {
   Connection& connection = *connections_.find(id);
   std::get<stage::Instance>(connection.stage).has_entered = true;
   connection.wire.expect_groups(config_.member_unwritten_bytes_max);
-  instances_.follow_format(replica_);
+  if (replica_.member_set() != nullptr) instances_.on_member_set();
 }
 
 void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsEnter& wish) {
@@ -150,16 +150,23 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsEnter&
   prepare_entry(id);
   const Peer& process = connections_.find(id)->wire.process();
   answer(id, wish.query,
-         knows_processes(replica_) ? instances_.enter(id, process, wish)
-                                   : protocol::EvsDenial::too_old);
+         replica_.member_set() != nullptr ? instances_.enter(id, process, wish)
+                                          : protocol::EvsDenial::too_old);
 }
 
 bool InstanceClients::enter(Instant now, ConnectionId id, const protocol::GroupEnter& wish) {
   if (!is_instance(now, id) || !may_use(now, id, wish.group, "")) return false;
+  if (wish.role != base::MemberRole::stateless && wish.copy.number == 0 &&
+      !MUTANT("member_without_copy_id_enters")) {
+    ++statistics_.malformed;
+    connections_.refuse(now, id, protocol::Refusal::malformed,
+                        "a member with a state must send the id of its copy");
+    return false;
+  }
   prepare_entry(id);
   // A node that has not joined the cluster yet does not know its access rules.
   const std::optional<protocol::EvsDenial> denial =
-      knows_processes(replica_) ? instances_.enter(id, wish) : protocol::EvsDenial::too_old;
+      replica_.member_set() != nullptr ? instances_.enter(id, wish) : protocol::EvsDenial::too_old;
   answer(id, wish.query, denial);
   return !denial;
 }

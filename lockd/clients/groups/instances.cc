@@ -100,30 +100,14 @@ void Instances::leave(ConnectionId connection, std::span<const base::GroupKey> g
   groups_.leave(receiver(connection), groups);
 }
 
-bool knows_processes(const Replica& replica) {
-  const MemberSetPtr set = replica.member_set();
-  return set != nullptr && set->format >= feature::process_groups.format;
-}
-
-bool knows_group_pauses(const Replica& replica) {
-  const MemberSetPtr set = replica.member_set();
-  return set != nullptr && set->format >= feature::group_pauses.format;
-}
-
-void Instances::follow_format(const Replica& replica) {
-  const MemberSetPtr set = replica.member_set();
-  processes_.send_copies(set != nullptr && set->format >= feature::group_grants.format);
-  if (set != nullptr && set->format >= feature::group_members.format) processes_.use_numbers();
-}
-
 std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection, const Peer& peer,
                                                     const protocol::EvsEnter& wish) {
   Instance& instance = instances_.at(connection);
   if (instance.is_member) return protocol::EvsDenial::too_many;
   instance.wants_details = instance.wants_details || wish.detailed;
   evs::ProcessGroups::Entrant entrant{receiver(connection), instance.uid};
-  // An older library expects that its process can enter only once. Containers can report the same
-  // process id, but the kernel's id or the user tells them apart.
+  // With the short form, libcpg expects that its process can enter only once. Containers can report
+  // the same process id, but the kernel's id or the user tells them apart.
   if (!wish.detailed) entrant.process = std::uint64_t{peer.uid} << 32 | peer.pid;
   return admit(connection, entrant, {{wish.group, wish.pid}, wish.name, wish.title});
 }
@@ -131,9 +115,7 @@ std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection, con
 std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,
                                                     const protocol::GroupEnter& wish) {
   Instance& instance = instances_.at(connection);
-  if (!processes_.is_numbered()) return protocol::EvsDenial::too_old;
   if (instance.has_entered) return protocol::EvsDenial::too_many;
-  instance.wants_details = wish.detailed;
   instance.has_state = wish.role != base::MemberRole::stateless;
   return admit(connection, {receiver(connection), instance.uid, std::nullopt, true},
                {{wish.group, wish.pid}, wish.name, "", wish.role, wish.copy});
@@ -172,8 +154,8 @@ std::optional<protocol::EvsDenial> Instances::admit(ConnectionId connection,
 bool Instances::has_share_of_processes(std::uint32_t uid, const base::GroupKey& group) const {
   const evs::ProcessGroups::Usage usage = processes_.usage(uid, group);
   const bool root = uid == 0 || MUTANT("shares_of_processes_ignored");
-  return lets_take(processes_.limits().all, usage.all, 1, root, [&] { return usage.of_user; }) &&
-         lets_take(processes_.limits().in_group, usage.in_group, 1, root,
+  return lets_take(evs::kProcessLimits.all, usage.all, 1, root, [&] { return usage.of_user; }) &&
+         lets_take(evs::kProcessLimits.in_group, usage.in_group, 1, root,
                    [&] { return usage.of_user_in_group; });
 }
 
@@ -225,7 +207,7 @@ base::Result<void, MulticastError> Instances::multicast(ConnectionId connection,
   if (!queued) return base::error(queued.error());
   Waiting& waiting = **queued;
   waiting.service = static_cast<evs::Service>(message.guarantee);
-  if (!instance.entered.empty() && processes_.is_numbered()) {
+  if (!instance.entered.empty()) {
     senders_.clear();
     for (const base::GroupKey& group : message.groups) {
       const auto found = instance.entered.find(group);
@@ -246,9 +228,8 @@ base::Result<void, MulticastError> Instances::send(ConnectionId connection,
   if (group_of_member(connection) == nullptr || !message.is_valid())
     return base::error(MulticastError::invalid);
   Instance& instance = instances_.at(connection);
-  // An older library relies on the order of all its messages.
-  const bool may_overtake =
-      message.control && instance.wants_details && !MUTANT("copies_control_never_overtakes");
+  // A state transfer has its own flow control, and a slow reader may be waiting for it.
+  const bool may_overtake = message.control && !MUTANT("copies_control_never_overtakes");
   const auto queued =
       enqueue(connection, instance, protocol::group_cost(message.to.size(), message.payload.size()),
               may_overtake);
@@ -256,7 +237,6 @@ base::Result<void, MulticastError> Instances::send(ConnectionId connection,
   Waiting& waiting = **queued;
   waiting.service = message.safe ? evs::Service::safe : evs::Service::agreed;
   waiting.of_member = true;
-  waiting.control = message.control;
   const auto& [group, entered] = *instance.entered.begin();
   evs::encode_member_message(std::span(&group, 1),
                              {std::span(&entered.number, 1), message.control, message.to},
@@ -327,14 +307,13 @@ void Instances::watch_readers(Instant now,
   });
 }
 
-std::optional<base::Buffer> Instances::poll_word(std::size_t most, bool by_group) {
-  if (most < (by_group ? GroupFlow::kWordBytesMax : 1)) return std::nullopt;
+std::optional<base::Buffer> Instances::poll_word(std::size_t most) {
+  if (most < GroupFlow::kWordBytesMax) return std::nullopt;
   if (std::exchange(word_polled_, true)) return std::nullopt;
   const auto readers = flow_.poll_word(now_);
   if (!readers) return std::nullopt;
   if (!readers->empty()) ++statistics_.pauses;
-  if (!by_group) return GroupFlow::encode({!readers->empty()});
-  return GroupFlow::encode({false, groups_to_pause(*readers)});
+  return GroupFlow::encode({groups_to_pause(*readers)});
 }
 
 // Users share the room in a word. A reader whose groups do not fit does not slow its senders down.
@@ -376,9 +355,7 @@ bool Instances::is_paused(ConnectionId connection) {
   if (!flow_.has_pauses()) return false;
   Instance& instance = instances_.at(connection);
   const Waiting& waiting = instance.waiting.front();
-  // A state transfer has its own flow control, and the slow reader may be waiting for it.
-  if (waiting.control && !MUTANT("pause_holds_control_messages")) return false;
-  // The reader may also be waiting for this member's state, until it sees the member leave.
+  // The slow reader may be waiting for this member's state, until it sees the member leave.
   const bool has_gone = instance.is_member && (instance.closed || instance.entered.empty());
   if (has_gone && instance.has_state && !MUTANT("pause_delays_departure")) return false;
   if (instance.paused_in == pause_changes_ && now_.boot < instance.paused_until) return true;
@@ -526,31 +503,12 @@ void Instances::announce(const evs::GroupsSettled& settled) {
   router_.on_settled(news_);
 }
 
-// An older library cannot read a view that says `uses_grants`.
-template <typename View>
-void Instances::announce_to_members(const std::vector<evs::ReceiverId>& receivers, View view) {
-  std::vector<ConnectionId> to = connections(receivers);
-  std::vector<ConnectionId> older;
-  std::erase_if(to, [&](ConnectionId one) {
-    const auto found = instances_.find(one);
-    if (!view.uses_grants || found == instances_.end() || found->second.wants_details) return false;
-    older.push_back(one);
-    return true;
-  });
-  if (!older.empty()) {
-    View plain = view;
-    plain.uses_grants = false;
-    news_.push_back({std::move(older), std::move(plain)});
-  }
-  if (!to.empty()) news_.push_back({std::move(to), std::move(view)});
-}
-
 void Instances::announce(const evs::WholeView& view) {
   protocol::GroupView told{view.id, view.transitional, view.epoch, view.own_number,
                            {},      view.uses_grants};
   for (const evs::GroupProcess& member : view.members)
     told.members.push_back(group_peer_of(member));
-  announce_to_members(view.to, std::move(told));
+  news_.push_back({connections(view.to), std::move(told)});
 }
 
 void Instances::announce(const evs::ViewChange& change) {
@@ -558,9 +516,9 @@ void Instances::announce(const evs::ViewChange& change) {
   Cause cause = Cause::entered;
   if (change.cause == evs::ViewCause::left) cause = Cause::left;
   if (change.cause == evs::ViewCause::ended) cause = Cause::ended;
-  announce_to_members(change.to,
-                      protocol::GroupChange{change.id, change.transitional, cause,
-                                            group_peer_of(change.member), change.uses_grants});
+  news_.push_back({connections(change.to),
+                   protocol::GroupChange{change.id, change.transitional, cause,
+                                         group_peer_of(change.member), change.uses_grants}});
 }
 
 void Instances::announce(const evs::Evicted& evicted) {

@@ -66,13 +66,6 @@ struct GroupMulticast {
 enum class OpenInstanceError : std::uint8_t { too_many, too_many_of_user };
 enum class MulticastError : std::uint8_t { window, memory, invalid };
 
-// Whether all members of the cluster know process groups: old ones would take their words for a
-// fault.
-bool knows_processes(const Replica& replica);
-
-// Whether all members of the cluster understand a pause that lists its groups.
-bool knows_group_pauses(const Replica& replica);
-
 class Instances {
  public:
   Instances(const InstancesConfig& config, const base::Processor& self)
@@ -85,8 +78,8 @@ class Instances {
   bool join(ConnectionId connection, std::span<const base::GroupKey> groups);
   void leave(ConnectionId connection, std::span<const base::GroupKey> groups);
 
-  // Numbers the members and announces their copy ids, as far as the cluster's format allows it.
-  void follow_format(const Replica& replica);
+  // See evs::ProcessGroups.
+  void on_member_set() { processes_.on_member_set(); }
 
   // Process groups. The answers are at once; views follow by poll_news().
   std::optional<liblock::protocol::EvsDenial> enter(ConnectionId connection, const Peer& peer,
@@ -153,9 +146,8 @@ class Instances {
   bool is_left_behind(ConnectionId reader) const { return flow_.is_left_behind(now_, reader); }
 
   // A word about readers, to be multicast; and one that was delivered
-  // (lockd/clients/groups/group_flow.h). The word has at most `most` bytes. Without `by_group` it
-  // pauses all groups.
-  std::optional<base::Buffer> poll_word(std::size_t most, bool by_group);
+  // (lockd/clients/groups/group_flow.h). The word has at most `most` bytes.
+  std::optional<base::Buffer> poll_word(std::size_t most);
   void on_word(Instant now, const base::Processor& sender, base::Bytes bytes);
 
   // The same for words of process groups (evs/process_word.h). on_other() is for what else a member
@@ -208,7 +200,6 @@ class Instances {
     base::Buffer message;
     std::optional<base::GroupKey> leaves{};  // No message: the instance leaves this group.
     bool of_member = false;
-    bool control = false;
     std::uint64_t order = 0;  // It increases with each message of the instance.
   };
   struct Entered {
@@ -225,7 +216,7 @@ class Instances {
     bool has_entered = false;  // It has entered a group at some time.
     bool is_member = false;    // It did so with GroupEnter.
     bool has_state = false;
-    bool wants_details = false;
+    bool wants_details = false;  // It has sent the long form of EvsEnter.
     MemoryBudget::Charge unsent;
     std::uint64_t given = 0;  // All that it ever sent, as evs_cost() counts.
     std::uint64_t taken = 0;  // Of that, handed to the ring.
@@ -259,8 +250,6 @@ class Instances {
   bool is_control_next(ConnectionId connection);
   std::list<ConnectionId>::iterator next_sender(User& user);
   GroupMulticast take_next(ConnectionId connection, Instance& instance, bool is_control);
-  template <typename View>
-  void announce_to_members(const std::vector<evs::ReceiverId>& receivers, View view);
   void announce(const evs::GroupView& view);
   void announce(const evs::GroupsSettled& settled);
   void announce(const evs::WholeView& view);

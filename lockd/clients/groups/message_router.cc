@@ -187,8 +187,8 @@ void MessageRouter::on_configuration(const evs::ConfigurationChange& change,
   if (change.configuration.kind == evs::ConfigurationKind::transitional) {
     departed_ = change.departed;
     // If another node has settled this ring and delivered the held messages, this one is about to
-    // do the same. Below format 12 it must agree with older daemons, which drop them now.
-    if (processes_.is_numbered() && !MUTANT("held_messages_dropped_early")) return;
+    // do the same.
+    if (!MUTANT("held_messages_dropped_early")) return;
     IF_MUTABLE(std::erase_if(held_for_members_,
                              [&](const auto& held) { return has_departed(held.sender); }));
   } else if (!MUTANT("held_messages_follow_later_view")) {

@@ -260,6 +260,12 @@ TEST_CASE_FIXTURE(Pair, "no view uses grants while it has a member with a state 
   CHECK(a.client->next<protocol::GroupChange>().value().uses_grants);
 }
 
+TEST_CASE_FIXTURE(Pair, "a member with a state but no copy id is refused [safety rule 144]") {
+  const Member member = enter(2, {});
+  CHECK(member.client->next<protocol::Refused>().value().error == protocol::Refusal::malformed);
+  CHECK(states() == States{CopyState::complete, CopyState::complete});
+}
+
 // ---- Proofs ----
 
 TEST_CASE_FIXTURE(Pair, "an entry ends when its member leaves or exits") {
@@ -463,84 +469,57 @@ TEST_CASE_FIXTURE(Pair, "a requested pause lasts a second, and only control mess
 
 // ---- Words ----
 
-TEST_CASE("a node that has missed the rise of the format lists its copy ids again") {
-  using evs::CopyIdSupport;
-  struct Case {
-    CopyIdSupport support;
-    bool other_has_format;
-    bool lists_again;
-  };
-  for (const Case one :
-       {Case{CopyIdSupport::in_use, false, true}, Case{CopyIdSupport::all_can_read, true, true},
-        Case{CopyIdSupport::all_can_read, false, false}, Case{CopyIdSupport::none, true, false}}) {
-    const std::vector<base::Processor> nodes{{base::NodeId{1}, {}}, {base::NodeId{2}, {}}};
-    std::array groups{evs::ProcessGroups(nodes[0]), evs::ProcessGroups(nodes[1])};
-    const auto deliver = [&] {
-      for (std::size_t sender = 0; sender < nodes.size(); ++sender) {
-        while (const auto word = groups.at(sender).poll_word(evs::kMessageBytesMax)) {
-          for (evs::ProcessGroups& receiver : groups) receiver.on_word(nodes[sender], *word);
-        }
-      }
-    };
-    const auto form = [&](std::uint64_t sequence, CopyIdSupport support) {
-      evs::ConfigurationChange change;
-      change.configuration.kind = evs::ConfigurationKind::regular;
-      change.configuration.id = {sequence, nodes[0].node, 1};
-      change.configuration.members = nodes;
-      for (evs::ProcessGroups& node : groups) node.on_configuration(change);
-      deliver();
-      for (evs::ProcessGroups& node : groups) node.on_quorum(sequence, support);
-    };
-    const auto enter = [&](std::uint32_t copy) {
-      REQUIRE(groups[0].enter({evs::ReceiverId{copy}, 0, {}, true},
-                              {{kStore, copy}, "", "", MemberRole::joiner, {copy, 1, true}}));
-      deliver();
-    };
-    for (evs::ProcessGroups& node : groups) node.use_numbers();
-    form(1, CopyIdSupport::none);
-    enter(5);
-    groups[1].send_copies(one.other_has_format);
-    form(2, one.support);
-    for (const evs::ProcessGroups& node : groups) CHECK(node.settled() != one.lists_again);
-    deliver();
-    enter(6);
-    for (const evs::ProcessGroups& node : groups) {
-      CHECK(node.settled());
-      CHECK(node.uses_grants(kStore) == one.lists_again);
-    }
-  }
-}
-
-TEST_CASE("a ring's lists refresh the copy ids of members that have stayed") {
+// The test speaks for a node of 0.11.0 that has missed the rise to format 13.
+struct Straggler {
   const base::Processor self{base::NodeId{1}, {}};
-  evs::ProcessGroups groups(self);
-  groups.use_numbers();
-  const auto deliver = [&] {
-    while (const auto word = groups.poll_word(evs::kMessageBytesMax)) {
-      CHECK(evs::encode(evs::decode_process_word(*word).value()) == *word);
-      CHECK_FALSE(evs::decode_process_word(base::Bytes(*word).first(word->size() - 1)));
-      groups.on_word(self, *word);
-    }
-  };
+  const base::Processor other{base::NodeId{2}, {}};
+  evs::ProcessGroups groups{self};
   std::uint64_t sequence = 0;
-  const auto form = [&] {
+
+  void begin_ring() {
     evs::ConfigurationChange change;
     change.configuration.kind = evs::ConfigurationKind::regular;
     change.configuration.id = {++sequence, self.node, 1};
-    change.configuration.members = {self};
+    change.configuration.members = {self, other};
     groups.on_configuration(change);
-    deliver();
-    groups.on_quorum(sequence);
-  };
-  form();
-  REQUIRE(groups.enter({{}, 0, {}, true}, {{kStore, 7}, "", "", MemberRole::joiner, {5, 1, true}}));
-  deliver();
-  for (const bool has_format : {true, false}) {
-    groups.send_copies(has_format);
-    CHECK(groups.uses_grants(kStore) != has_format);
-    form();
-    CHECK(groups.uses_grants(kStore) == has_format);
+    while (const auto word = groups.poll_word(evs::kMessageBytesMax)) groups.on_word(self, *word);
+    groups.on_other(self, groups.ring());
   }
+
+  void list(bool numbered, bool has_copies) {
+    const evs::ProcessList list{{{{kStore, 7, 7}, "", "", MemberRole::joiner, {5, 1, true}}}};
+    const base::Buffer word = encode(evs::ProcessWord{groups.ring(), list, numbered, has_copies});
+    CHECK(evs::encode(evs::decode_process_word(word).value()) == word);
+    CHECK_FALSE(evs::decode_process_word(base::Bytes(word).first(word.size() - 1)));
+    groups.on_word(other, word);
+  }
+};
+
+TEST_CASE_FIXTURE(Straggler, "a ring that uses copy ids waits for a node to list them again") {
+  begin_ring();
+  list(true, false);
+  groups.on_quorum(sequence, evs::CopyIdSupport::in_use);
+  CHECK_FALSE(groups.settled());
+  list(true, true);
+  CHECK(groups.settled());
+  CHECK(groups.uses_grants(kStore));
+}
+
+TEST_CASE_FIXTURE(Straggler, "a ring's lists refresh the copy ids of members that have stayed") {
+  for (const bool has_copies : {false, true, false}) {
+    begin_ring();
+    list(true, has_copies);
+    groups.on_quorum(0, evs::CopyIdSupport::all_can_read);
+    CHECK(groups.settled());
+    CHECK(groups.uses_grants(kStore) == has_copies);
+  }
+}
+
+TEST_CASE_FIXTURE(Straggler, "the processes of a list without numbers are numbered by their ids") {
+  begin_ring();
+  list(false, false);
+  REQUIRE(groups.settled());
+  CHECK(groups.members_of(kStore)->contains({other, 7}));
 }
 
 }  // namespace

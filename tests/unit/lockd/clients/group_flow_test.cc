@@ -14,6 +14,8 @@ constexpr ConnectionId kOtherConnection{2};
 constexpr base::Processor kFirst{base::NodeId{1}, base::Incarnation{11}};
 constexpr base::Processor kSecond{base::NodeId{2}, base::Incarnation{22}};
 
+constexpr base::GroupKey kGroup{{std::byte{1}}};
+
 constexpr std::size_t kMuch = GroupFlow::kBehindBytes;
 constexpr std::size_t kSome = GroupFlow::kCaughtUpBytes + 1;
 constexpr std::size_t kLittle = GroupFlow::kCaughtUpBytes;
@@ -30,7 +32,7 @@ struct Flow : GroupFlow {
     const auto readers = poll_word(now);
     return readers ? std::optional(!readers->empty()) : std::nullopt;
   }
-  bool open() const { return paused_until({}) <= now.boot; }
+  bool open() const { return paused_until(std::span(&kGroup, 1)) <= now.boot; }
 };
 
 TEST_CASE("a reader that is behind is told of once, and once more when it has caught up") {
@@ -97,20 +99,20 @@ TEST_CASE("a reader that goes on reading is waited for, however long it takes") 
 TEST_CASE("one word to pause closes the way, and it opens when all have said to go on") {
   Flow flow;
   CHECK(flow.open());
-  flow.hear(flow.now, kFirst, {true});
-  flow.hear(flow.now, kSecond, {true});
+  flow.hear(flow.now, kFirst, {{kGroup}});
+  flow.hear(flow.now, kSecond, {{kGroup}});
   CHECK_FALSE(flow.open());
-  flow.hear(flow.now, kFirst, {false});
+  flow.hear(flow.now, kFirst, {});
   CHECK_FALSE(flow.open());
-  flow.hear(flow.now, kSecond, {false});
+  flow.hear(flow.now, kSecond, {});
   CHECK(flow.open());
 }
 
 TEST_CASE("a word that is not repeated is over after a while") {
   Flow flow;
-  flow.hear(flow.now, kFirst, {true});
+  flow.hear(flow.now, kFirst, {{kGroup}});
   flow.pass(GroupFlow::kPause / 2);
-  flow.hear(flow.now, kFirst, {true});
+  flow.hear(flow.now, kFirst, {{kGroup}});
   flow.pass(GroupFlow::kPause / 2);
   CHECK_FALSE(flow.open());
   CHECK(flow.next_timeout() == flow.now.boot + GroupFlow::kPause / 2);
@@ -123,7 +125,7 @@ TEST_CASE("in a new configuration nothing is paused, and who is still behind say
   Flow flow;
   flow.watch(flow.now, kReader, {kMuch, 0});
   CHECK(flow.word() == true);
-  flow.hear(flow.now, kFirst, {true});
+  flow.hear(flow.now, kFirst, {{kGroup}});
   flow.forget_words();
   CHECK(flow.open());
   CHECK(flow.word() == true);

@@ -169,7 +169,7 @@ struct LastNode {
   std::uint64_t sequence = 0;
 
   LastNode() {
-    groups.use_numbers();
+    groups.on_member_set();
     form({}, 1);
     enter();
     deliver_own();

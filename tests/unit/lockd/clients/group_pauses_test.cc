@@ -139,10 +139,9 @@ TEST_CASE_FIXTURE(SlowReaders,
 
 TEST_CASE("a pause has one encoding, and other bytes are rejected") {
   using Word = GroupFlow::Word;
-  CHECK(GroupFlow::encode({false}) == base::Buffer{std::byte{0}});
-  CHECK(GroupFlow::encode({true}) == base::Buffer{std::byte{1}});
-  const Word listed{false, {named_group("a"), named_group("b")}};
-  for (const Word& word : {Word{false}, Word{true}, listed}) {
+  CHECK(GroupFlow::encode({}) == base::Buffer{std::byte{0}});
+  const Word listed{{named_group("a"), named_group("b")}};
+  for (const Word& word : {Word{}, listed}) {
     base::Buffer bytes = GroupFlow::encode(word);
     CHECK(GroupFlow::decode(bytes) == word);
     for (std::size_t size = 0; size < bytes.size(); ++size) {
@@ -152,10 +151,11 @@ TEST_CASE("a pause has one encoding, and other bytes are rejected") {
     CHECK_FALSE(GroupFlow::decode(bytes).has_value());
   }
   const auto rejects = [](const base::Buffer& bytes) { return !GroupFlow::decode(bytes); };
+  CHECK(rejects({std::byte{1}}));
   CHECK(rejects({std::byte{3}}));
   CHECK(rejects({std::byte{2}, std::byte{0}, std::byte{0}}));
-  CHECK(rejects(GroupFlow::encode({false, {named_group("b"), named_group("a")}})));
-  CHECK(rejects(GroupFlow::encode({false, {named_group("a"), named_group("a")}})));
+  CHECK(rejects(GroupFlow::encode({{named_group("b"), named_group("a")}})));
+  CHECK(rejects(GroupFlow::encode({{named_group("a"), named_group("a")}})));
   Word longest;
   for (std::size_t i = 0; i < GroupFlow::kWordGroupsMax; ++i) {
     longest.groups.push_back(named_group(std::to_string(10000 + i)));
