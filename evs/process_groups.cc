@@ -192,7 +192,7 @@ void ProcessGroups::on_other(const Processor& sender, const RingId& ring) {
 // ring that broke before its disks had written it. So the nodes remember the highest one, and the
 // ring's sequence breaks ties. In a transitional configuration the other nodes may never learn this
 // attempt, but they know its predecessor.
-void ProcessGroups::on_quorum(std::uint64_t attempt, CopyIdSupport support) {
+void ProcessGroups::on_quorum(std::uint64_t attempt) {
   CHECK(!epoch_);
   epoch_ = 0;
   if (attempt != 0) {
@@ -204,8 +204,7 @@ void ProcessGroups::on_quorum(std::uint64_t attempt, CopyIdSupport support) {
   if (settled_) return;
   // A node that has not yet heard of format 13 would otherwise put its groups under the older rules
   // for as long as this ring lasts.
-  ring_uses_copies_ = support == CopyIdSupport::in_use ||
-                      (support == CopyIdSupport::all_can_read && has_list_with_copies_);
+  ring_uses_copies_ = attempt != 0 || has_list_with_copies_;
   if (!ring_uses_copies_ || MUTANT("copy_ids_stay_withheld")) withholders_.clear();
   if (withholders_.empty()) settle();
 }

@@ -104,9 +104,6 @@ enum class EnterError : std::uint8_t {
   too_many,
 };
 
-// What the replicas of a ring have found out about copy ids, which came with format 13.
-enum class CopyIdSupport : std::uint8_t { none, all_can_read, in_use };
-
 class ProcessGroups {
  public:
   explicit ProcessGroups(const Processor& self) : self_(self), known_{self} {}
@@ -165,7 +162,7 @@ class ProcessGroups {
   // `attempt` is the number of the epoch that the ring tries to begin, or 0 without a quorum.
   // A node of 0.11.0 that has missed the rise to format 13 withholds its copy ids. If the ring uses
   // them, the groups settle only after its second list.
-  void on_quorum(std::uint64_t attempt, CopyIdSupport support = CopyIdSupport::none);
+  void on_quorum(std::uint64_t attempt);
   bool knows_quorum() const { return epoch_.has_value(); }
 
   // Returns the next control message to multicast, if it fits into `most` bytes.

@@ -105,8 +105,7 @@ void Daemon::handle_delivery(Instant now, evs::Delivery&& delivery, Instant deli
 void Daemon::pass_on_quorum() {
   const std::optional<std::uint64_t> attempt = replica_.attempt_of_ring();
   if (!attempt) return;
-  instances_.on_quorum(
-      *attempt, *attempt != 0 ? evs::CopyIdSupport::in_use : evs::CopyIdSupport::all_can_read);
+  instances_.on_quorum(*attempt);
   tell_instances();
 }
 

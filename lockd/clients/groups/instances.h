@@ -161,9 +161,7 @@ class Instances {
   void on_other(const base::Processor& sender, const base::RingId& ring) {
     processes_.on_other(sender, ring);
   }
-  void on_quorum(std::uint64_t attempt, evs::CopyIdSupport support) {
-    processes_.on_quorum(attempt, support);
-  }
+  void on_quorum(std::uint64_t attempt) { processes_.on_quorum(attempt); }
 
   // What processes are told after each input from the ring.
   std::optional<InstanceNews> poll_news();

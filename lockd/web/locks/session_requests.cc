@@ -126,7 +126,8 @@ std::variant<HttpOperation, gateway::HttpResult> operation_or_result(nlohmann::j
 
 bool has_value(const std::variant<HttpOperation, gateway::HttpResult>& operation) {
   const auto* valid = std::get_if<HttpOperation>(&operation);
-  return valid != nullptr && valid->starts_request() && valid->is_of_format_13();
+  return valid != nullptr && (valid->kind == HttpOperation::Kind::campaign ||
+                              valid->kind == HttpOperation::Kind::arrive);
 }
 
 RequestId number_in_path(const RouteInput& in) {

@@ -498,7 +498,7 @@ struct Straggler {
 TEST_CASE_FIXTURE(Straggler, "a ring that uses copy ids waits for a node to list them again") {
   begin_ring();
   list(true, false);
-  groups.on_quorum(sequence, evs::CopyIdSupport::in_use);
+  groups.on_quorum(sequence);
   CHECK_FALSE(groups.settled());
   list(true, true);
   CHECK(groups.settled());
@@ -509,7 +509,7 @@ TEST_CASE_FIXTURE(Straggler, "a ring's lists refresh the copy ids of members tha
   for (const bool has_copies : {false, true, false}) {
     begin_ring();
     list(true, has_copies);
-    groups.on_quorum(0, evs::CopyIdSupport::all_can_read);
+    groups.on_quorum(0);
     CHECK(groups.settled());
     CHECK(groups.uses_grants(kStore) == has_copies);
   }
