@@ -2,8 +2,10 @@
 // the ring changes. It may refuse, hang up, and stop when replicas differ; its invariants hold.
 #include <algorithm>
 #include <array>
+#include <memory>
 #include <optional>
 
+#include "liblock/protocol/codec.h"
 #include "lockd/daemon.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -25,17 +27,45 @@ lockd::ReplicaConfig replica_config() {
   lockd::ReplicaConfig config;
   config.self = kNodes[0];
   config.nodes = {{kNodes[0], 3, false}, {kNodes[1], 1, false}, {kNodes[2], 1, false}};
+  config.reads = base::kOldestFormat;
   config.digest_interval = 4;
   return config;
+}
+
+// The record of a cluster that these nodes have founded.
+lockd::Record founded_record() {
+  lockd::MemberSet set;
+  set.format = base::kOldestFormat;
+  set.id = 1;
+  set.founded = {1, kNodes[0], 1};
+  for (const auto& node : replica_config().nodes) {
+    lockd::Member& member = set.members.emplace_back();
+    member.id = node.id;
+    member.store = {static_cast<std::uint8_t>(base::value(node.id))};
+    member.votes = static_cast<std::uint8_t>(node.votes);
+  }
+  lockd::Record record = lockd::initial_record({}, set.members.front().store, kNodes[0]);
+  record.last_active = {1, set.founded};
+  record.set = std::make_shared<const lockd::MemberSet>(set);
+  return record;
+}
+
+bool begins_session(base::Bytes content) {
+  namespace protocol = liblock::protocol;
+  const auto request = protocol::decode_request(content);
+  const auto* hello = request ? std::get_if<protocol::Hello>(&*request) : nullptr;
+  return hello != nullptr &&
+         (hello->kind == protocol::HelloKind::open || hello->kind == protocol::HelloKind::resume);
 }
 
 class World {
  public:
   World()
-      : daemon_(lockd::DaemonConfig::from(replica_config()), processor(0),
-                lockd::initial_record({}, {}, kNodes[0]), [] { return lockd::Secret{}; }) {
+      : daemon_(lockd::DaemonConfig::from(replica_config()), processor(0), founded_record(),
+                [] { return lockd::Secret{}; }) {
     install(0);
     settle();
+    fuzz::require(daemon_.replica().table() != nullptr, "it has a table from the start");
   }
 
   bool over() const { return daemon_.failure().has_value(); }
@@ -47,8 +77,10 @@ class World {
       case 0:
       case 1: {
         base::Buffer frame;
-        base::ByteWriter(frame).bytes32(input.piece());
+        const base::Bytes content = input.piece();
+        base::ByteWriter(frame).bytes32(content);
         receive(who, frame);
+        if (who == 0 && begins_session(content)) send_capabilities();
         break;
       }
       case 2:
@@ -131,6 +163,17 @@ class World {
       if (!connections_[who]) return;
     }
     daemon_.handle_bytes(now_, *connections_[who], bytes);
+  }
+
+  // The first client does this like a library, and the second only if the input says so.
+  void send_capabilities() {
+    settle();
+    if (over() || !connections_[0]) return;
+    base::Buffer frame;
+    liblock::protocol::encode(
+        liblock::protocol::Capabilities{.caches = true, .borrows = true, .knows_leases = true},
+        frame);
+    receive(0, frame);
   }
 
   void pass(base::Duration time) {

@@ -251,16 +251,17 @@ std::vector<lockd::RingMessage> replica_messages() {
   activate.departures = {{kThree, kRing}};
   activate.voters = {kOne, kTwo};
   MemberSet set;
+  set.format = kOldestFormat;
   set.founded = kRing;
   set.change = "node 3 was added";
   set.members = {{kOne.node, {1}, 1, false, false, "one", true, {"a:1", "b:1"}, text("later")},
                  {kThree.node, {}, 2, true, true, "", false, {}, {}}};
   Activate with_set = activate;
   with_set.set = set;
-  with_set.reads = {{kOne.node, kFormatOfSets}};
+  with_set.reads = {{kOne.node, kOldestFormat}};
   Exchange of_sets = exchange;
   of_sets.sets = SetsClaim{};
-  of_sets.sets->program = "0.2.0";
+  of_sets.sets->program = "0.11.0";
   of_sets.sets->addresses = {"a:1"};
   of_sets.sets->has_record = true;
   of_sets.sets->set = of_sets.sets->wanted = std::make_shared<const MemberSet>(set);
@@ -279,7 +280,7 @@ std::vector<lockd::RingMessage> replica_messages() {
 }
 
 void of_strangers(Seeds& seeds) {
-  lockd::Notice notice{kThree, "0.2.0", 2, 2, kRing, 7, 3, true, false, {}};
+  lockd::Notice notice{kThree, "0.11.0", 13, 13, kRing, 7, 3, true, false, {}};
   seeds.write("replica_message", lockd::encode(notice));
   notice.members = {{kOne.node, "a:1"}, {kTwo.node, ""}};
   seeds.write("replica_message", lockd::encode(notice));
@@ -303,13 +304,16 @@ void of_replicas(Seeds& seeds) {
   seeds.write("daemon", row);
 
   // A table with a session, a holder, one who waits, an orphan: its image, and the commands.
-  lockd::State state;
-  state.start_cold(kRing, 1, {});
-  lockd::State with_shares;
+  lockd::State cold;
+  cold.start_cold(kRing, 1, {});
+  lockd::State warm;
   lockd::MemberSet set;
-  set.format = lockd::kFormatOfShares;
+  set.format = lockd::kOldestFormat;
   set.members = {{kOne.node, {1}, 1, false, false, "one", true, {}, {}}};
-  with_shares.begin_membership(set, {});
+  for (lockd::State* table : {&cold, &warm}) {
+    table->begin_membership(set, {});
+    table->set_lease_terms({std::chrono::seconds(15), {}});
+  }
   lockd::Effects effects;
   Buffer with_commands;
   fuzz::Output on_empty(with_commands);
@@ -319,7 +323,7 @@ void of_replicas(Seeds& seeds) {
     lockd::encode(command, bytes);
     seeds.write("replica_message", bytes);
     on_empty.u8(0).piece(bytes);
-    for (lockd::State* table : {&state, &with_shares}) {
+    for (lockd::State* table : {&cold, &warm}) {
       table->apply(kOne, command, effects);
       Buffer image;
       table->serialize(image);
@@ -379,7 +383,6 @@ void of_requests(Seeds& seeds) {
        BansQuery{9},
        CorosyncCall{9, CorosyncAction::set_expected, 1},
        AdminCall{9, AdminCallKind::close, NodeId{2}, 7, 1, "data"},
-       UnderRights{RequestId{9}},
        Capabilities{RequestId{9}, true, true},
        LeasesQuery{9, {SessionId{1}}},
        AgesQuery{9, 0},
