@@ -217,8 +217,12 @@ class Cluster {
       std::optional<lockd::ClientOutput> output;
       busy(index, [&](auto& daemon) { output = daemon.poll_output(); });
       if (!output) break;
-      hear(output->connection, output->bytes);
+      const bool is_welcome = hear(output->connection, output->bytes);
       if (!output->close) node.daemon->handle_written(output->connection, output->bytes.size());
+      if (is_welcome) {
+        more = true;
+        say(index, output->connection, protocol::Capabilities{.knows_leases = true});
+      }
     }
     while (node.daemon->poll_event()) {
     }
@@ -226,7 +230,9 @@ class Cluster {
     return more;
   }
 
-  void hear(lockd::ConnectionId connection, base::Bytes bytes) {
+  // Returns whether the bytes contain a WELCOME.
+  bool hear(lockd::ConnectionId connection, base::Bytes bytes) {
+    bool is_welcome = false;
     protocol::FrameCutter cutter(protocol::kResponseBytesMax);
     cutter.append(bytes);
     Client& client = clients_[(static_cast<std::size_t>(connection) - 1) % clients_.size()];
@@ -239,11 +245,12 @@ class Cluster {
       }
       if (const auto* welcome = std::get_if<protocol::Welcome>(&*response)) {
         client.welcome = *welcome;
-        client.welcomed = true;
+        client.welcomed = is_welcome = true;
       }
       const auto* reply = std::get_if<protocol::Reply>(&*response);
       if (reply != nullptr && reply->answer == protocol::Answer::granted) client.granted = true;
     }
+    return is_welcome;
   }
 
   lockd::ReplicaConfig config_;

@@ -60,6 +60,8 @@ class FloodConnection {
     for (auto frame = frames_.next(); frame && *frame; frame = frames_.next()) {
       const protocol::Response response = protocol::decode_response(**frame).value();
       if (as_gateway_) follow_session(response);
+      if (std::holds_alternative<protocol::Welcome>(response))
+        protocol::encode(protocol::Capabilities{.knows_leases = true}, unsent_);
       welcomed_ = welcomed_ || !std::holds_alternative<protocol::State>(response);
       if (const auto* reply = std::get_if<protocol::Reply>(&response))
         answered_ = std::max(answered_, base::value(reply->request));
