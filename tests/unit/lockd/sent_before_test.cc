@@ -1,6 +1,7 @@
-// What older versions sent to each other means the same to today's: every datagram of a small
-// cluster's life, with the table that one node sent another (tests/cluster/released/make). So do
-// the saved tables and the notes that a daemon left to its successor.
+// What was sent in format 13 and protocol 12 is decoded, and encoded to the same bytes: every
+// datagram of a small cluster's life, with the table that one node sent another
+// (tests/cluster/released/make). So are the saved tables and the notes that a daemon left to its
+// successor.
 #include <doctest/doctest.h>
 #include <unistd.h>
 
@@ -32,7 +33,7 @@
 #include "lockd/replica/saved_table.h"
 #include "lockd/shell/config.h"
 #include "lockd/shell/disk/note_folder.h"
-#include "lockd/state/image_loader.h"
+#include "lockd/state/state.h"
 #include "tests/unit/lockd/lives.h"
 
 namespace lockd {
@@ -124,29 +125,37 @@ class Wire {
   std::map<base::RingId, std::map<evs::Sequence, evs::PacketMessage>> packets_;
 };
 
-// Loads every snapshot among the messages, and checks it against its sender's digest.
+base::Buffer image_of(const State& table) {
+  base::Buffer image;
+  table.serialize(image);
+  return image;
+}
+
+// Loads every snapshot among the messages, and checks it against its sender's digest and bytes.
 std::deque<State> tables_in(const std::vector<RingMessage>& messages) {
   std::deque<State> tables;
-  std::map<std::pair<RingId, std::uint64_t>, State::Loader> images;
+  std::map<std::pair<RingId, std::uint64_t>, base::Buffer> images;
   for (const RingMessage& message : messages) {
     const auto* chunk = std::get_if<Chunk>(&message.body);
     if (!chunk) continue;
-    State::Loader& image =
-        images.try_emplace({chunk->id.ring, chunk->id.number}, StateLimits{}).first->second;
-    image.add(chunk->bytes);
+    base::Buffer& image = images[{chunk->id.ring, chunk->id.number}];
+    image.insert(image.end(), chunk->bytes.begin(), chunk->bytes.end());
     if (!chunk->last) continue;
-    auto table = image.finish();
+    auto table = State::deserialize(image);
     REQUIRE(table);
     CHECK(table->digest() == chunk->digest);
+    CHECK(image_of(*table) == image);
     tables.push_back(std::move(*table));
   }
   return tables;
 }
 
-TEST_CASE("what older versions sent is understood, and so is the table") {
+TEST_CASE("what was sent in format 13 is understood, and so is the table") {
   int samples = 0;
   for (const auto& folder : fs::directory_iterator(RINGLOCK_SAMPLES)) {
-    if (!fs::exists(folder.path() / "datagrams")) continue;
+    // Only the samples from format 13 on have saved tables.
+    if (!fs::exists(folder.path() / "datagrams") || !fs::exists(folder.path() / "1.table"))
+      continue;
     CAPTURE(folder.path().filename().string());
     ++samples;
     const auto messages = Wire(folder.path()).of_replicas();
@@ -160,10 +169,6 @@ TEST_CASE("what older versions sent is understood, and so is the table") {
 }
 
 // ---- The contents of tests/cluster/released/workload.py ----
-
-fs::path sample_of_format_12() {
-  return fs::path(RINGLOCK_SAMPLES) / "889f911";
-}
 
 fs::path sample_of_format_13() {
   return fs::path(RINGLOCK_SAMPLES) / "6c64fda";
@@ -245,7 +250,7 @@ std::vector<Message> sampled_frames(const fs::path& file, auto decode_frame) {
   return messages;
 }
 
-void check_contents_of_format_12(const State& table) {
+void check_locks_of_workload(const State& table) {
   const auto holder_of = [&](const char* name) { return sampled_lock(table, name).lock.session; };
   CHECK(table.membership()->in_force->settings.token_floor == std::uint64_t{1} << 51);
 
@@ -276,38 +281,6 @@ void check_contents_of_format_12(const State& table) {
   CHECK(sampled_lock(table, "orphan").orphan);
   CHECK(table.lockspaces().all().at("files").permissions == 0660);
   CHECK(table.is_present(base::NodeId{1}));
-}
-
-TEST_CASE("the sample table of format 12 loads with all its contents") {
-  const auto tables = tables_in(Wire(sample_of_format_12()).of_replicas());
-  REQUIRE_FALSE(tables.empty());
-  REQUIRE(tables.back().format() == 12);
-  check_contents_of_format_12(tables.back());
-}
-
-TEST_CASE("the sample commands and group messages of format 12 are decoded") {
-  const Wire wire(sample_of_format_12());
-  require_sampled<NodePresent, NodeStopping, SetPermissions, RaiseLease, Revoke, OpenHttp,
-                  RenewHttp, CloseHttp, OperateHttp, Recover, ConfirmFencing>(
-      sampled_commands(wire));
-  CHECK_FALSE(sampled_announcements(wire).empty());
-  CHECK(sampled_writes(wire) == std::vector<std::string>{"colour=red"});
-}
-
-TEST_CASE("the sample frames of protocol 11 are decoded, and encoded to the same bytes") {
-  namespace wire = liblock::protocol;
-  require_sampled<wire::ProcessId, wire::SetPermissions, wire::RaiseTokens, wire::RestoreSettings,
-                  wire::Revoke, wire::LeasesQuery, wire::HttpOpen, wire::HttpRenew, wire::HttpClose,
-                  wire::HttpOperate, wire::HttpPoll, wire::SetRetention, wire::RetentionQuery,
-                  wire::RetainedLocksQuery, wire::Recover, wire::ConfirmFencing, wire::RangesQuery,
-                  wire::GroupEnter, wire::GroupSend>(
-      sampled_frames<wire::Request>(sample_of_format_12() / "requests", wire::decode_request));
-  const auto responses =
-      sampled_frames<wire::Response>(sample_of_format_12() / "responses", wire::decode_response);
-  require_sampled<wire::LeaseGranted, wire::Leases, wire::HttpAnswer, wire::Retention,
-                  wire::RetainedLocks, wire::Ranges, wire::GroupView, wire::GroupDelivery>(
-      responses);
-  CHECK(first_sampled<wire::Welcome>(responses).version == 11);
 }
 
 void check_sampled_lock_api(const base::LockApi& api, bool has_keys) {
@@ -360,7 +333,7 @@ State sampled_table_of_format_13() {
 
 TEST_CASE("the sample table of format 13 loads with all its contents") {
   const State table = sampled_table_of_format_13();
-  check_contents_of_format_12(table);
+  check_locks_of_workload(table);
   check_lasting_contents_of_format_13(table);
 
   const auto cold = table.cold_failure_of(base::bytes_of("archive"));
@@ -393,7 +366,9 @@ TEST_CASE("the sample commands and messages of format 13 are decoded") {
   CHECK(any_sampled<Activate>(messages, [](const auto& epoch) { return epoch.is_restart; }));
 
   const auto commands = sampled_commands(wire);
-  require_sampled<NodeStopped, Locate, HolderGone, ClaimGroup>(commands);
+  require_sampled<NodePresent, NodeStopping, SetPermissions, RaiseLease, Revoke, OpenHttp,
+                  RenewHttp, CloseHttp, OperateHttp, Recover, ConfirmFencing, NodeStopped, Locate,
+                  HolderGone, ClaimGroup>(commands);
   CHECK(any_sampled<NodePresent>(commands, [](const auto& node) { return node.machine != 0; }));
   CHECK(any_sampled<UpdateCopies>(
       commands, [](const auto& update) { return update.cause == UpdateCopies::Cause::given_up; }));
@@ -415,6 +390,7 @@ TEST_CASE("the sample saved tables of format 13 match their voting records") {
     CHECK(saved->vouches_for == saved->table->origin);
     CHECK(saved->unrecorded_stops.empty() == (node != "1"));  // Node 2 stopped without a quorum.
     check_lasting_contents_of_format_13(saved->table->state);
+    CHECK(std::ranges::contains_subrange(base::bytes_of(file), image_of(saved->table->state)));
     CHECK(saved->table->state.minimum_holds().all().size() == 1);
   }
 }
@@ -460,6 +436,11 @@ TEST_CASE("the sample frames of protocol 12 are decoded, and encoded to the same
   namespace wire = liblock::protocol;
   const auto requests =
       sampled_frames<wire::Request>(sample_of_format_13() / "requests", wire::decode_request);
+  require_sampled<wire::ProcessId, wire::SetPermissions, wire::RaiseTokens, wire::RestoreSettings,
+                  wire::Revoke, wire::LeasesQuery, wire::HttpOpen, wire::HttpRenew, wire::HttpClose,
+                  wire::HttpOperate, wire::HttpPoll, wire::SetRetention, wire::RetentionQuery,
+                  wire::RetainedLocksQuery, wire::Recover, wire::ConfirmFencing, wire::GroupEnter,
+                  wire::GroupSend>(requests);
   require_sampled<wire::WaitTimesQuery, wire::EndColdStart, wire::EndSessionWait,
                   wire::OldClientsQuery, wire::LocksQuery, wire::GrantClaim, wire::CopyStatus,
                   wire::CopiesQuery, wire::GiveUpCopies, wire::CallersQuery, wire::ChangeCallers>(
@@ -469,7 +450,8 @@ TEST_CASE("the sample frames of protocol 12 are decoded, and encoded to the same
 
   const auto responses =
       sampled_frames<wire::Response>(sample_of_format_13() / "responses", wire::decode_response);
-  require_sampled<wire::OldClients, wire::LocksPage, wire::Copies>(responses);
+  require_sampled<wire::LeaseGranted, wire::Leases, wire::RetainedLocks, wire::GroupView,
+                  wire::GroupDelivery, wire::OldClients, wire::LocksPage, wire::Copies>(responses);
   CHECK(first_sampled<wire::Welcome>(responses).version == 12);
   CHECK(any_sampled<wire::WaitTimes>(
       responses, [](const auto& times) { return times.cold_start.has_value(); }));
