@@ -104,8 +104,6 @@ struct Outcome {
 // Part of the replicated behaviour: must be the same on every node of a cluster.
 struct Limits {
   std::size_t barriers = 65'536;
-  std::size_t barriers_per_lockspace = 1024;  // These two only where users have no shares.
-  std::size_t lockspaces = 1024;
   std::size_t participants = 4096;        // Of a generation.
   std::size_t places = 65'536;            // Participants of outcomes, to come and kept. As many
                                           // parties are remembered of uses that broke.

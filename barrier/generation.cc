@@ -129,7 +129,7 @@ bool Table::settle(Barriers::iterator at, Effects& effects) {
     return true;
   }
   const bool room = !barrier.inside || MUTANT("barrier_enters_occupied");
-  if (!room || !complete(at->first, barrier, arrival())) return over;
+  if (!room || !complete(at->first, barrier, Arrival::of_node)) return over;
   end_entering(at, Ending::released, effects);
   return over || !barrier.inside;
 }

@@ -10,18 +10,16 @@
 namespace barrier {
 namespace {
 
-constexpr std::uint8_t kVersion = 1;
-constexpr std::uint8_t kVersionWithShares = 2;
+constexpr std::uint8_t kVersion = 2;
 
 // Of a barrier.
 constexpr std::uint8_t kTwoSteps = 1;
 constexpr std::uint8_t kAutoDelete = 2;
 constexpr std::uint8_t kEntering = 4;
 constexpr std::uint8_t kInside = 8;
-constexpr std::uint8_t kOwned = 16;  // This and the next with shares only.
+constexpr std::uint8_t kOwned = 16;
 constexpr std::uint8_t kLate = 32;
-constexpr std::uint8_t kAllFlags = 15;
-constexpr std::uint8_t kAllFlagsWithShares = 63;
+constexpr std::uint8_t kAllFlags = 63;
 
 void put(base::ByteWriter& out, const std::string& name) {
   out.bytes16(base::bytes_of(name));
@@ -91,13 +89,12 @@ class Table::Loader {
   Loader(Table& table, Bytes bytes) : table_(table), in_(bytes) {}
 
   std::optional<LoadError> load() {
-    if (in_.u8() != (table_.shares_ ? kVersionWithShares : kVersion)) return LoadError::malformed;
+    if (in_.u8() != kVersion) return LoadError::malformed;
     table_.next_generation_ = in_.u64();
     const std::uint32_t lockspaces = in_.u32();
     const std::uint32_t barriers = in_.u32();
     const std::uint32_t outcomes = in_.u32();
-    const std::size_t most = table_.shares_ ? table_.limits_.barriers : table_.limits_.lockspaces;
-    if (lockspaces > most || barriers > table_.limits_.barriers ||
+    if (lockspaces > table_.limits_.barriers || barriers > table_.limits_.barriers ||
         outcomes > table_.limits_.places) {
       return LoadError::over_limit;
     }
@@ -179,7 +176,7 @@ class Table::Loader {
     barrier.config.on_death = one_of(OnDeath::wait);
     barrier.patience = in_.u32();
     const std::uint8_t flags = in_.u8();
-    if (flags > (table_.shares_ ? kAllFlagsWithShares : kAllFlags)) in_.fail();
+    if (flags > kAllFlags) in_.fail();
     if (flags & kOwned) {
       const base::NodeId node = in_.node();
       barrier.owner = User{node, in_.u32()};
@@ -192,10 +189,6 @@ class Table::Loader {
     expect((flags & kInside) == 0 || barrier.config.two_steps);
     expect_growing(last_barrier_, full);
     if (!good()) return;
-    const bool crowded = lockspace->second.barriers >= table_.limits_.barriers_per_lockspace;
-    if (crowded && !table_.shares_) {
-      return fail(LoadError::over_limit);
-    }
     table_.insert(full, std::move(barrier));
     const auto at = table_.barriers_.find(full);
     table_.edit(at, [&](const Barrier&) {
@@ -325,9 +318,10 @@ class Table::Loader {
   // What only the whole table shows.
   void judge() {
     for (const auto& [name, lockspace] : table_.lockspaces_) expect(lockspace.barriers > 0);
-    // By the rule without shares: a round may have stood open when the format rose.
+    // A table that rose to format 13 may have an open round in which a node has arrived only in an
+    // earlier life.
     const Arrival arrival =
-        MUTANT("barrier_image_judged_by_new_rule") ? table_.arrival() : Arrival::of_life;
+        MUTANT("barrier_image_judged_by_new_rule") ? Arrival::of_node : Arrival::of_life;
     for (const auto& [name, barrier] : table_.barriers_) {
       expect(!barrier.inside || !barrier.inside->all_left());
       expect(!barrier.entering || barrier.inside || !table_.complete(name, barrier, arrival));
@@ -365,7 +359,7 @@ std::string_view to_string(LoadError error) {
 }
 
 void Table::serialize(base::ByteWriter& out) const {
-  out.u8(shares_ ? kVersionWithShares : kVersion);
+  out.u8(kVersion);
   out.u64(next_generation_);
   out.u32(static_cast<std::uint32_t>(lockspaces_.size()));
   out.u32(static_cast<std::uint32_t>(barriers_.size()));
@@ -400,9 +394,8 @@ void Table::serialize(base::ByteWriter& out) const {
   for (const auto& [key, kept] : outcomes_.all()) put(out, kept);
 }
 
-base::Result<Table, LoadError> Table::deserialize(Bytes bytes, const Limits& limits, bool shares) {
+base::Result<Table, LoadError> Table::deserialize(Bytes bytes, const Limits& limits) {
   Table table(limits);
-  table.set_shares(shares);
   if (const auto error = Loader(table, bytes).load()) return base::error(*error);
   return table;
 }

@@ -73,7 +73,6 @@ std::size_t Table::missing_from(Barriers::iterator at, const Round& ended) const
 
 // Where there is room for it: the parties of one user's barriers take as much as is left, at most.
 void Table::remember(Barriers::iterator at, const Round& ended) {
-  if (!shares_) return;
   forget_late(at);
   const auto has_room = [&](std::size_t room) {
     const std::size_t own = users_.at(at->second.owner).remembered + room;

@@ -38,8 +38,6 @@ std::string_view to_string(Status status) {
       return "unknown outcome";
     case Status::too_many_barriers:
       return "too many barriers";
-    case Status::too_many_lockspaces:
-      return "too many lockspaces";
     case Status::session_full:
       return "session full";
     case Status::too_many_places:

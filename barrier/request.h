@@ -113,10 +113,9 @@ enum class Status : std::uint8_t {
   unknown_arrival,     // Nothing to withdraw: never made, or its outcome is acknowledged.
   unknown_generation,  // The session is not inside in it.
   unknown_outcome,     // It has been acknowledged before, or was never this session's.
-  too_many_barriers,   // Limits::barriers or barriers_per_lockspace, or of its user.
-  too_many_lockspaces,
-  session_full,     // Limits::outcomes_per_session: acknowledge some.
-  too_many_places,  // Or too many places or bytes of its user.
+  too_many_barriers,   // Limits::barriers, or of its user.
+  session_full,        // Limits::outcomes_per_session: acknowledge some.
+  too_many_places,     // Or too many places or bytes of its user.
   too_many_bytes,
 };
 

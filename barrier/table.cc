@@ -51,7 +51,7 @@ void Table::create(const Create& request, Effects& effects) {
   barrier.config = request.config;
   barrier.auto_delete = request.auto_delete;
   barrier.patience = request.patience;
-  if (shares_ && !MUTANT("barrier_owner_forgotten")) barrier.owner = request.owner;
+  if (!MUTANT("barrier_owner_forgotten")) barrier.owner = request.owner;
   insert(request.name, std::move(barrier));
 }
 
@@ -72,23 +72,12 @@ Status Table::admit(const Create& request) const {
   if (found != barriers_.end() && found->second.config == request.config) return Status::ok;
   if (found != barriers_.end() && !found->second.lingers()) return Status::different;
   if (!request.has_room) return Status::too_many_barriers;
-  if (shares_) {
-    if (found == barriers_.end()) {
-      return barriers_.size() < limits_.barriers ? Status::ok : Status::too_many_barriers;
-    }
-    Barrier anew;
-    anew.config = request.config;
-    return request.first ? admit(*request.first, anew) : Status::ok;
+  if (found == barriers_.end()) {
+    return barriers_.size() < limits_.barriers ? Status::ok : Status::too_many_barriers;
   }
-  const auto lockspace = lockspaces_.find(request.name.lockspace);
-  if (lockspace == lockspaces_.end() && lockspaces_.size() >= limits_.lockspaces) {
-    return Status::too_many_lockspaces;
-  }
-  const std::size_t beside = lockspace == lockspaces_.end() ? 0 : lockspace->second.barriers;
-  if (barriers_.size() >= limits_.barriers || beside >= limits_.barriers_per_lockspace) {
-    return Status::too_many_barriers;
-  }
-  return Status::ok;
+  Barrier anew;
+  anew.config = request.config;
+  return request.first ? admit(*request.first, anew) : Status::ok;
 }
 
 void Table::change(const Change& request, Effects& effects) {

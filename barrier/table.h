@@ -96,11 +96,6 @@ class Table {
   // command, also on a table that was just loaded.
   void set_ring(const RingId& ring) { ring_ = ring; }
 
-  // Whether users have shares, and late parties are told: from then on creators are remembered, and
-  // lockspaces have no limits of their own. Set it like that on all nodes between the same two
-  // commands, and never back.
-  void set_shares(bool shares) { shares_ = shares; }
-
   // Requests. Each appends the answer first, exactly one effect of the asking session: done,
   // arrived, refused, or `ended` when a kept outcome answers it. Then `opened`, if it was the first
   // to wait; then `ended` for all who are owed an outcome by it, step by step, by session.
@@ -144,8 +139,7 @@ class Table {
   std::uint64_t digest() const;
 
   void serialize(base::ByteWriter& out) const;
-  static base::Result<Table, LoadError> deserialize(Bytes bytes, const Limits& limits = {},
-                                                    bool shares = false);
+  static base::Result<Table, LoadError> deserialize(Bytes bytes, const Limits& limits = {});
 
   std::size_t barriers() const { return barriers_.size(); }
   std::size_t lockspaces() const { return lockspaces_.size(); }
@@ -215,9 +209,9 @@ class Table {
   std::vector<SessionId> owed(OutcomeKey key) const { return outcomes_.owed(key); }
 
  private:
-  // Whom an arrival counts for: one life of its node, or the node in any life.
+  // Whom an arrival counts for: one life of its node, or the node in any life. Only the check of an
+  // image counts lives.
   enum class Arrival : std::uint8_t { of_life, of_node };
-  Arrival arrival() const { return shares_ ? Arrival::of_node : Arrival::of_life; }
 
   struct Barrier {
     Config config;
@@ -344,7 +338,6 @@ class Table {
   class Loader;
 
   Limits limits_;
-  bool shares_ = false;
   RingId ring_;
   std::uint64_t next_generation_ = 1;
   Barriers barriers_;

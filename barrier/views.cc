@@ -23,7 +23,7 @@ BarrierView Table::view(const Name& name, const Barrier& barrier) const {
     entering.arrived = counted_in(barrier.config.unit, round);
     entering.replacements = static_cast<std::size_t>(round.replacements());
     if (barrier.config.dynamic()) {
-      const Membership absent = this->absent(name, barrier, arrival(), kAll);
+      const Membership absent = this->absent(name, barrier, Arrival::of_node, kAll);
       entering.missing = absent.nodes.size() + absent.sessions.size() + entering.replacements;
     } else {
       entering.missing =
@@ -119,7 +119,7 @@ std::vector<Member> Table::participants(OutcomeKey key) const {
 Membership Table::awaited(const Name& name) const {
   const auto found = barriers_.find(name);
   if (found == barriers_.end() || !found->second.config.dynamic()) return {};
-  return absent(name, found->second, arrival(), kAll);
+  return absent(name, found->second, Arrival::of_node, kAll);
 }
 
 std::vector<OpenStep> Table::open_steps() const {

@@ -179,7 +179,7 @@ class Table::DeadlockSearch {
     const WaitRecord& record = store_.waits()[wait];
     if (record.parts > 1) {
       if (reached_.has(wait) && reached_.at(wait).wait != kNoSlot) return;
-      looks_.take_extra(record.parts - 1U);
+      looks_.take(record.parts - 1U);
     }
     const LockName name = store_.name_of(store_.locks()[record.lock]);
     const std::uint64_t first = base::value(name.acquired_by) - record.part;
@@ -215,7 +215,7 @@ class Table::DeadlockSearch {
     if (!owners_.add(lock.owner, true).second) return;
     const Slot first = store_.owners()[lock.owner].waits.first;
     for (Slot at = first; at != kNoSlot; at = store_.waits()[at].in_owner.next) {
-      if (at != first && !looks_.take_extra(1)) return;
+      if (at != first && !looks_.take()) return;
       if (!goes_by_itself(store_.locks()[store_.waits()[at].lock])) reach(at, {wait, blocker});
     }
   }
@@ -340,9 +340,9 @@ DeadlockStep Table::step_of(Slot waiting, Slot blocking) const {
 
 // Whether a wait comes back to itself, or to its owner; that would be the end of `victim`.
 bool Table::find_deadlock(Slot wait, Slot victim) {
-  Looks looks(store_, looks_, bounded_);
+  Looks looks(store_, looks_);
   if (goes_by_itself(store_.locks()[store_.waits()[wait].lock])) {
-    looks.take_extra(1);
+    looks.take();
     return false;
   }
   DeadlockSearch search(store_, wait, looks);
@@ -354,7 +354,7 @@ bool Table::find_deadlock(Slot wait, Slot victim) {
   // search for a better report has its own budget, so that it cannot affect any decision.
   if (wait != store_.locks()[victim].wait && !names_victim(deadlock)) {
     std::size_t budget = kLooksForEnd;
-    DeadlockSearch again(store_, wait, Looks(store_, budget, true));
+    DeadlockSearch again(store_, wait, Looks(store_, budget));
     if (again.find_cycle_to(victim)) deadlock.steps = again.steps(*this);
   }
   deadlocks_.push_back(std::move(deadlock));
@@ -412,7 +412,7 @@ Searched Table::search(const Wait& wait, std::size_t& looks, Deadlock& found) co
        at = store_.waits()[at].in_owner.previous) {
     const LockRecord& lock = store_.locks()[store_.waits()[at].lock];
     if (goes_by_itself(lock)) continue;
-    DeadlockSearch search(store_, at, Looks(store_, looks, bounded_));
+    DeadlockSearch search(store_, at, Looks(store_, looks));
     const Searched searched = search.run();
     if (searched == Searched::deadlock) {
       found = {store_.name_of(lock), store_.waits()[at].request, search.steps(*this)};
@@ -443,7 +443,7 @@ void Table::end_deadlock(const Wait& wait, std::span<const RingLink> ring, Effec
   };
   if (std::any_of(ring.begin(), ring.end(), of_semaphore)) {
     std::size_t looks = kLooksForEnd;
-    if (!LastingWaits(store_, Looks(store_, looks, bounded_)).lasts(waits)) return;
+    if (!LastingWaits(store_, Looks(store_, looks)).lasts(waits)) return;
   }
   deadlocks_.push_back(std::move(deadlock));
   stop_waiting(store_.waits()[waits].lock, Status::deadlock, effects);

@@ -211,9 +211,7 @@ void Table::postpone(Slot resource) {
 }
 
 void Table::spend(std::size_t changes) {
-  if (bounded_ && !MUTANT("dlm_step_without_bound")) {
-    changes_left_ -= std::min(changes_left_, changes);
-  }
+  if (!MUTANT("dlm_step_without_bound")) changes_left_ -= std::min(changes_left_, changes);
 }
 
 // A scan that is cut short again goes behind the others, so a long queue delays no other one for

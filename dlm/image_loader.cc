@@ -101,10 +101,9 @@ void Table::Loader::read_head(base::ByteReader& in) {
   lockspaces_ = in.u32();
   resources_left_ = in.u32();
   locks_ = in.u32();
-  // The limits on locks are not checked. PUBLISH exceeds them in formats 4 and 5, and such a table
-  // lives on in later formats.
-  if (lockspaces_ > limits.lockspaces || resources_left_ > limits.resources ||
-      locks_ > image::kLocksMax) {
+  // The limit on locks is not checked, because a table that rose to format 13 may exceed it.
+  if (lockspaces_ > limits.resources || resources_left_ > limits.resources ||
+      locks_ > (MUTANT("dlm_full_table_not_loaded") ? limits.locks : image::kLocksMax)) {
     return fail(LoadError::over_limit);
   }
   next_ = At::lockspace;
@@ -320,11 +319,7 @@ Table::Loader::Rank Table::Loader::rank_of(const LockRecord& lock) const {
 bool Table::Loader::begin_session(const LockRecord& first) {
   const SessionRecord& session = store_.sessions()[first.session];
   const std::uint64_t place = HashedSlots<SessionRecord>::place_of(session.hash());
-  if (MUTANT("dlm_full_session_not_loaded") && session.locks > table_.limits_.locks_per_session) {
-    fail(LoadError::over_limit);
-  } else if (last_place_ && place <= *last_place_) {
-    fail(LoadError::contradictory);
-  }
+  if (last_place_ && place <= *last_place_) fail(LoadError::contradictory);
   session_ = first.session;
   last_place_ = place;
   listed_ = 0;

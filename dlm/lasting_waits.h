@@ -92,7 +92,7 @@ class LastingWaits {
   std::vector<Slot> parts_of(Slot wait) {
     const WaitRecord& record = store_.waits()[wait];
     if (record.parts == 1) return {wait};
-    looks_.take_extra(record.parts - 1U);
+    looks_.take(record.parts - 1U);
     const LockName name = store_.name_of(store_.locks()[record.lock]);
     const std::uint64_t first = base::value(name.acquired_by) - record.part;
     std::vector<Slot> parts;

@@ -18,12 +18,8 @@ std::string_view to_string(Status status) {
       return "duplicate";
     case Status::too_many_locks:
       return "too many locks";
-    case Status::session_full:
-      return "session full";
     case Status::too_many_resources:
       return "too many resources";
-    case Status::too_many_lockspaces:
-      return "too many lockspaces";
     case Status::unknown_lock:
       return "unknown lock";
     case Status::wrong_token:

@@ -106,10 +106,6 @@ struct Convert {
   std::optional<ValueBlock> value;
   Patience patience = 0;
   std::optional<Range> range{};  // Without it, the lock keeps its range.
-
-  // A refused conversion still sets the lock's flags. With this, a lock that has thereby begun to
-  // listen hears of the requests that are already waiting.
-  bool notifies_if_refused = false;
 };
 
 // `token` is that of the grant; with `force` it does not matter. `keeper` gets the right to the
@@ -177,9 +173,7 @@ enum class Status : std::uint8_t {
   deadlock,        // To wait for it is to wait for oneself: Table::deadlocks() says how.
   duplicate,       // A lock of this name is in the table already.
   too_many_locks,  // Limits::locks: the whole table is full.
-  session_full,    // Limits::locks_per_session.
   too_many_resources,
-  too_many_lockspaces,
   unknown_lock,     // No such lock, granted or waiting: it may have been released before.
   wrong_token,      // The lock is granted under another token; nothing was freed.
   not_granted,      // Release of a request that still waits: cancel it, or force.
@@ -232,8 +226,6 @@ std::string_view to_string(Effect::Kind kind);
 struct Limits {
   std::size_t locks = 4'000'000;
   std::size_t resources = 4'000'000;
-  std::size_t lockspaces = 1024;
-  std::size_t locks_per_session = 65'536;
 };
 
 // A ring of waits, each for the next: `waits` wants `wants` and is kept from it by `blocker`, or by

@@ -1,4 +1,5 @@
-// The budget of a search for deadlocks. A look is a visit to one place in a queue or to one holder.
+// The budget of a search for deadlocks. A look is a visit to one place in a queue, to one holder,
+// to a further wait of an owner, or to a further part of a request.
 #pragma once
 
 #include <algorithm>
@@ -11,33 +12,21 @@ namespace dlm {
 // It borrows the number of looks that are left, so all searches of one command share it.
 class Looks {
  public:
-  Looks(const Store& store, std::size_t& left, bool bounded)
-      : store_(store), left_(left), bounded_(bounded) {}
+  Looks(const Store& store, std::size_t& left) : store_(store), left_(left) {}
 
   bool left() const { return left_ > 0; }
 
-  // Consumes one look, and returns whether the search may continue.
-  bool take() { return take(1); }
-
-  // The same for further waits of an owner and for further parts of a request. They cost looks only
-  // in bounded steps, because older formats must end their searches where they always did.
-  bool take_extra(std::size_t records) {
-    if (bounded_) return take(records);
-    store_.count_searched(records);
-    return true;
-  }
-
- private:
-  bool take(std::size_t looks) {
+  // Consumes looks, and returns whether the search may continue.
+  bool take(std::size_t looks = 1) {
     looks = std::min(looks, left_);
     left_ -= looks;
     store_.count_searched(looks);
     return left();
   }
 
+ private:
   const Store& store_;
   std::size_t& left_;
-  bool bounded_;
 };
 
 }  // namespace dlm

@@ -11,12 +11,9 @@
 namespace dlm {
 
 // Whether a holder is to hear that a request has come and waits for `wanted`. PR and CW do not
-// cover each other, so the kernel repeats these notifications. Bounded steps do not, because a
+// cover each other, so the kernel repeats these notifications. The table does not, because a
 // notification that is always due again could never be finished in steps.
 bool Table::is_to_hear_of(const LockRecord& holder, Mode wanted) const {
-  const bool inverted = (holder.mode == Mode::pr && wanted == Mode::cw) ||
-                        (holder.mode == Mode::cw && wanted == Mode::pr);
-  if (inverted && !bounded_) return holder.notified < Mode::ex;
   return holder.notified < wanted && !compatible(holder.mode, wanted);
 }
 
@@ -25,7 +22,7 @@ std::optional<Mode> Table::news_for(const LockRecord& holder, const Wanted& want
   if (holder.wait != kNoSlot) return std::nullopt;
   const bool beside_cw = holder.mode == Mode::pr && wanted.cw;
   if (!beside_cw && compatible(holder.mode, wanted.highest)) return std::nullopt;
-  if (holder.notified >= (beside_cw && !bounded_ ? Mode::ex : wanted.highest)) return std::nullopt;
+  if (holder.notified >= wanted.highest) return std::nullopt;
   return beside_cw && wanted.highest == Mode::pr ? Mode::cw : wanted.highest;
 }
 

@@ -38,7 +38,6 @@ std::optional<Effect> Table::leave_right(Slot slot, SessionId keeper, bool busy)
   }
   if (lock.ranged() && !MUTANT("range_leaves_right")) return std::nullopt;
   if (waited_for && !MUTANT("right_given_past_waiter")) return std::nullopt;
-  if (count_of(keeper) >= limits_.locks_per_session) return std::nullopt;
 
   const LockFlags flags =
       base::lock_flag::right | base::lock_flag::notify | (busy ? base::lock_flag::busy : 0);
@@ -59,10 +58,8 @@ bool Table::may_hold(const Hold& hold, const LockRecord& right) const {
          fits_beside(store_.held_on(store_.resources()[right.resource]), hold.mode);
 }
 
-bool Table::has_room_for(const Hold& hold, std::size_t reserved) const {
-  if (MUTANT("publish_ignores_session_limit")) return true;
-  return count_of(hold.lock.session) < limits_.locks_per_session &&
-         locks() + reserved < limits_.locks;
+bool Table::has_room_for_hold(std::size_t reserved) const {
+  return locks() + reserved < limits_.locks || MUTANT("publish_ignores_session_limit");
 }
 
 void Table::leave_placeholder(LockName right, Slot resource, Mode mode, Effects& effects) {
@@ -75,8 +72,7 @@ void Table::leave_placeholder(LockName right, Slot resource, Mode mode, Effects&
   effects.push_back(granted(placeholder));
 }
 
-void Table::publish(LockName name, std::span<const Hold> holds, Effects& effects,
-                    bool placeholders) {
+void Table::publish(LockName name, std::span<const Hold> holds, Effects& effects) {
   const Slot slot = store_.find_lock(name);
   if (slot == kNoSlot) return;
   const LockRecord right = store_.locks()[slot];
@@ -88,7 +84,7 @@ void Table::publish(LockName name, std::span<const Hold> holds, Effects& effects
   const std::size_t room_for_placeholder = holds.size() > 1 ? 1 : 0;
   for (const Hold& hold : holds) {
     if (!may_hold(hold, right) || MUTANT("publish_forgets_holder")) continue;
-    if (hold.absent || (placeholders && !has_room_for(hold, room_for_placeholder))) {
+    if (hold.absent || !has_room_for_hold(room_for_placeholder)) {
       left_out = std::max(left_out, hold.mode);
       continue;
     }
@@ -99,7 +95,7 @@ void Table::publish(LockName name, std::span<const Hold> holds, Effects& effects
     const Slot owner = store_.locks()[held].owner;
     if (owner != kNoSlot && !MUTANT("publish_closes_deadlock_unseen")) to_check_.push_back(owner);
   }
-  if (placeholders && left_out != Mode::nl && !MUTANT("publish_drops_moved_holder")) {
+  if (left_out != Mode::nl && !MUTANT("publish_drops_moved_holder")) {
     leave_placeholder(name, right.resource, left_out, effects);
   }
   const ResourceRecord& resource = store_.resources()[right.resource];

@@ -62,12 +62,9 @@ Status Table::admit(LockName lock, const ResourceName& on) const {
 }
 
 // Room for so many more.
-Status Table::room_for(SessionId session, std::size_t more, std::size_t more_resources,
-                       std::size_t more_lockspaces) const {
+Status Table::room_for(std::size_t more, std::size_t more_resources) const {
   if (locks() + more > limits_.locks) return Status::too_many_locks;
-  if (count_of(session) + more > limits_.locks_per_session) return Status::session_full;
   if (resources() + more_resources > limits_.resources) return Status::too_many_resources;
-  if (lockspaces() + more_lockspaces > limits_.lockspaces) return Status::too_many_lockspaces;
   return Status::ok;
 }
 
@@ -84,10 +81,7 @@ void Table::acquire(const Acquire& request, Effects& effects) {
       !is_yielded(resource, request.mode)) {
     status = Status::would_block;
   } else if (status == Status::ok) {
-    const bool new_resource = resource == kNoSlot;
-    const bool new_lockspace =
-        new_resource && store_.find_lockspace(request.on.lockspace) == kNoSlot;
-    status = room_for(request.lock.session, 1, new_resource ? 1 : 0, new_lockspace ? 1 : 0);
+    status = room_for(1, resource == kNoSlot ? 1 : 0);
   }
   if (status != Status::ok) {
     effects.push_back(refused(request.lock, status));
@@ -131,7 +125,6 @@ Status Table::admit(const AcquireAll& request, std::vector<Slot>& resources) con
     return Status::bad_flags;
   }
   std::size_t new_resources = 0;
-  std::vector<Bytes> new_lockspaces;
   for (std::size_t i = 0; i < request.parts.size(); ++i) {
     const ResourceName& on = request.parts[i].on;
     const Range& range = request.parts[i].range;
@@ -145,15 +138,9 @@ Status Table::admit(const AcquireAll& request, std::vector<Slot>& resources) con
     const Status status = admit(part_of(request.lock, i), on);
     if (status != Status::ok) return status;
     resources.push_back(store_.find_resource(on));
-    if (resources.back() != kNoSlot || repeated) continue;
-    ++new_resources;
-    const bool known = std::any_of(new_lockspaces.begin(), new_lockspaces.end(),
-                                   [&](Bytes name) { return equal(name, on.lockspace); });
-    if (!known && store_.find_lockspace(on.lockspace) == kNoSlot) {
-      new_lockspaces.push_back(on.lockspace);
-    }
+    if (resources.back() == kNoSlot && !repeated) ++new_resources;
   }
-  return room_for(request.lock.session, request.parts.size(), new_resources, new_lockspaces.size());
+  return room_for(request.parts.size(), new_resources);
 }
 
 void Table::acquire(const AcquireAll& request, Effects& effects) {
@@ -239,8 +226,8 @@ void Table::convert(const Convert& request, Effects& effects) {
   const bool has_listened = store_.locks()[slot].has(base::lock_flag::notify);
   const std::size_t outcome = effects.size();
   convert(request, slot, effects);
-  if (request.notifies_if_refused && !has_listened &&
-      effects[outcome].kind == Effect::Kind::refused)
+  // A refused conversion still sets the flags, so the lock may have begun to listen.
+  if (!has_listened && effects[outcome].kind == Effect::Kind::refused)
     notify_newcomer(slot, effects);
   settle(effects);
 }
@@ -316,8 +303,6 @@ void Table::adopt(const Adopt& request, Effects& effects) {
     status = Status::unknown_lock;
   } else if (store_.find_lock(request.lock) != kNoSlot) {
     status = Status::duplicate;
-  } else if (count_of(request.lock.session) >= limits_.locks_per_session) {
-    status = Status::session_full;
   }
   if (status != Status::ok) {
     effects.push_back(refused(request.lock, status));

@@ -86,11 +86,9 @@ class Table {
   void release(const Release& request, Effects& effects, const Retainer& retainer = {});
 
   // Ends a right, and puts those in its place who hold the lock under it; what they can not have
-  // been granted is left out. Nothing happens if there is no such right any more. With
-  // `placeholders`, a holder that is absent or at a limit leaves a placeholder. Without them, an
-  // absent holder is dropped and the limits do not apply, as formats 4 and 5 require.
-  void publish(LockName right, std::span<const Hold> holds, Effects& effects,
-               bool placeholders = true);
+  // been granted is left out. Nothing happens if there is no such right any more. A holder
+  // that is absent, or for which the table has no room, leaves a placeholder.
+  void publish(LockName right, std::span<const Hold> holds, Effects& effects);
 
   // Nobody gives the rights of this session back: no try waits for them.
   void strand_rights(SessionId session, Effects& effects);
@@ -118,10 +116,7 @@ class Table {
   // Bounds the calls until the next call of this: together they grant, refuse, demote and notify
   // about so many locks other than the ones they name. What is left is postponed. Without a call
   // there is no bound (lock-table.md, "Work of one command").
-  void bound_step(std::size_t changes) {
-    bounded_ = true;
-    changes_left_ = changes;
-  }
+  void bound_step(std::size_t changes) { changes_left_ = changes; }
 
   // Other requests pass those of these sessions, which keep their places. The set is borrowed until
   // the next call, and may be null.
@@ -145,8 +140,6 @@ class Table {
   // Ends orphans that a session has left in a lockspace, until about `budget` effects were
   // appended. True when there is none any more.
   bool release_orphans(SessionId session, Bytes lockspace, std::size_t budget, Effects& effects);
-
-  void set_limits(const Limits& limits) { limits_ = limits; }
 
   // Looks whether this wait, if it is there, or another one of its owner is part of a deadlock, and
   // says in which. What is left of `looks` stays there.
@@ -314,8 +307,7 @@ class Table {
 
   // table.cc: the requests.
   Status admit(LockName lock, const ResourceName& on) const;
-  Status room_for(SessionId session, std::size_t more, std::size_t more_resources,
-                  std::size_t more_lockspaces) const;
+  Status room_for(std::size_t more, std::size_t more_resources) const;
   Status admit(const AcquireAll& request, std::vector<Slot>& resources) const;
   void wait_or_refuse(const Acquire& request, Slot lock, Effects& effects);
   void convert(const Convert& request, Slot lock, Effects& effects);
@@ -378,7 +370,7 @@ class Table {
 
   // rights.cc: what a session may grant by itself.
   std::optional<Effect> leave_right(Slot lock, SessionId keeper, bool busy);
-  bool has_room_for(const Hold& hold, std::size_t reserved) const;
+  bool has_room_for_hold(std::size_t reserved) const;
   void leave_placeholder(LockName right, Slot resource, Mode mode, Effects& effects);
   bool may_hold(const Hold& hold, const LockRecord& right) const;
   bool is_yielded(Slot resource, Mode mode) const;
@@ -414,7 +406,6 @@ class Table {
 
   std::size_t looks_ = std::numeric_limits<std::size_t>::max();
   std::size_t changes_left_ = std::numeric_limits<std::size_t>::max();
-  bool bounded_ = false;
   const std::set<SessionId>* absent_ = nullptr;
 
   // Not part of the state: what the caller takes.

@@ -40,7 +40,6 @@ Status barrier_status(barrier::Status status) {
     case barrier::Status::unknown_outcome:
       return Status::not_found;
     case barrier::Status::too_many_barriers:
-    case barrier::Status::too_many_lockspaces:
     case barrier::Status::session_full:
     case barrier::Status::too_many_places:
     case barrier::Status::too_many_bytes:
@@ -87,7 +86,7 @@ barrier::Create BarrierRules::creation_of(const Session& session, barrier::By cr
                                           const barrier::Name& name,
                                           const BarrierSettings& settings) const {
   const barrier::User owner{session.at.node, session.uid};
-  const bool has_room = !has(feature::shares) || MUTANT("shares_of_barriers_ignored") ||
+  const bool has_room = MUTANT("shares_of_barriers_ignored") ||
                         lets_take(state_.limits().barriers.barriers, barriers_.barriers(), 1,
                                   session.uid == 0, [&] { return barriers_.barriers_of(owner); });
   return {creator,
@@ -104,7 +103,7 @@ barrier::Create BarrierRules::creation_of(const Session& session, barrier::By cr
 // What all use are places, and bytes of values; who needs none is always let in.
 bool BarrierRules::lets_arrive(const Session& session, std::size_t places,
                                std::size_t bytes) const {
-  if (!has(feature::shares) || MUTANT("shares_of_places_ignored")) return true;
+  if (MUTANT("shares_of_places_ignored")) return true;
   const auto held = [&] {
     const auto& sessions = state_.session_table().of_user(session.at.node, session.uid);
     std::set<SessionId> participants = sessions;

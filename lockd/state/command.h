@@ -49,7 +49,7 @@ constexpr std::size_t kRightsPublishedMax = 128;
 // What is kept of a client's command line, for people who ask who holds a lock.
 constexpr std::size_t kProgramBytesMax = 64;
 
-// From feature::whole_labels on, the name of an agent comes on top of that.
+// The name of an agent comes on top of that.
 constexpr std::size_t kSessionTextBytesMax =
     base::kAgentNameBytesMax + base::kAgentSeparator.size() + kProgramBytesMax;
 
@@ -94,7 +94,7 @@ struct Open {
   std::uint32_t gid = 0;
   std::uint32_t pid = 0;
   std::string program;
-  std::vector<std::uint32_t> groups{};  // The user's other ones; from kFormatOfShares on.
+  std::vector<std::uint32_t> groups{};  // The user's other ones.
 
   bool grown() const { return !groups.empty(); }
 
@@ -167,14 +167,13 @@ struct Close {
   friend bool operator==(const Close&, const Close&) = default;
 };
 
-using Acquire = SessionCommand<liblock::operations::Acquire>;  // `slots` from kFormatOfSlots on.
+using Acquire = SessionCommand<liblock::operations::Acquire>;
 using AcquireAll = SessionCommand<liblock::operations::AcquireAll>;
 using Convert = SessionCommand<liblock::operations::Convert>;
 using Release = SessionCommand<liblock::operations::Release>;
 using Cancel = SessionCommand<liblock::operations::Cancel>;
 using KeepLock = SessionCommand<liblock::operations::KeepLock>;
-using DropOrphans =
-    SessionCommand<liblock::operations::DropOrphans>;  // `lockspace` from kFormatOfShares on.
+using DropOrphans = SessionCommand<liblock::operations::DropOrphans>;
 using JoinLockspace = SessionCommand<liblock::operations::JoinLockspace>;
 using LeaveLockspace = SessionCommand<liblock::operations::LeaveLockspace>;
 using SetPermissions = SessionCommand<liblock::operations::SetPermissions>;
@@ -202,7 +201,7 @@ struct TimeOut {
 };
 
 // The wait is part of a deadlock, as the sender has found out, who serves the session: it ends. A
-// longer ring is told by its first steps. From kFormatOfShares on.
+// longer ring is told by its first steps.
 struct EndDeadlock {
   SessionId session{};
   Generation generation{};
@@ -254,7 +253,7 @@ struct ChangeMembers {
 };
 
 // The sender gives rights back [safety rule 66]. Who holds a lock under one is in the table from
-// here on, or leaves a placeholder [safety rule 67]. From kFormatOfRights on.
+// here on, or leaves a placeholder [safety rule 67].
 struct Publish {
   struct Hold {
     SessionId session{};
@@ -315,7 +314,7 @@ struct HoldTick {
 // its machine.
 struct NodePresent {
   std::uint64_t boot = 0;
-  MachineId machine = 0;  // It is set from feature::machines on.
+  MachineId machine = 0;  // It is 0 if the daemon does not know its machine.
 
   bool grown() const { return machine != 0; }
 

@@ -60,7 +60,6 @@ bool is_consistent(const State& state) {
   std::size_t owners = state.locks().count_of(kNobody) > 0 ? 1 : 0;
   for (const auto& [id, session] : state.sessions()) {
     if (base::value(id) >= state.locks().next_token()) return false;
-    if (session.awaits_node() && !state.has(feature::node_returns)) return false;
     if (state.locks().count_of(id) > 0) ++owners;
   }
   for (const auto& [id, hold] : state.minimum_holds().all()) {

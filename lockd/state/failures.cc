@@ -88,19 +88,6 @@ std::vector<SessionId> Failures::open_of(SessionId holder) const {
   return found;
 }
 
-void Failures::drop_details() {
-  std::vector<SessionId> detailed;
-  for (const auto& [id, failure] : failures_) {
-    if (failure.has_details()) detailed.push_back(id);
-  }
-  for (const SessionId id : detailed) {
-    Failure failure = failures_.at(id);
-    failure.gathers = failure.abandoned = false;
-    failure.awaited.clear();
-    put(id, failure);
-  }
-}
-
 Suspect Failures::suspect(SessionId id) const {
   const auto found = suspects_.find(id);
   return found == suspects_.end() ? Suspect{} : found->second;

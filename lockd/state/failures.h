@@ -32,7 +32,7 @@ struct Failure {
   // After a cold start, these machines may still have running holders [safety rule 134].
   std::vector<base::NodeId> awaited{};
 
-  // Older formats cannot store the last three fields.
+  // The image has the last three fields only if one of them is set.
   bool has_details() const { return gathers || abandoned || !awaited.empty(); }
 
   static void details(auto& io, auto& v) {
@@ -92,9 +92,6 @@ class Failures {
   // The holder has at most one in each lockspace.
   std::vector<base::SessionId> open_of(base::SessionId holder) const;
 
-  // The format has fallen.
-  void drop_details();
-
   // It returns an empty record for most sessions.
   Suspect suspect(base::SessionId id) const;
   const std::map<base::SessionId, Suspect>& suspects() const { return suspects_; }
@@ -105,7 +102,7 @@ class Failures {
   const std::set<base::NodeId>& stopped() const { return stopped_; }
   void set_stopped(base::NodeId node, bool stopped);
 
-  // It is 0 while there are no records, as in the formats without this table.
+  // It is 0 while there are no records.
   std::uint64_t digest() const { return digest_; }
 
   void serialize(base::ByteWriter& out) const;

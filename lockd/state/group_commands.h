@@ -1,5 +1,5 @@
-// The ordered commands on the copies of a group's state (lockd/state/command.h). They need
-// feature::group_grants, and lockd/state/group_copies.h applies them.
+// The ordered commands on the copies of a group's state (lockd/state/command.h).
+// lockd/state/group_copies.h applies them.
 #pragma once
 
 #include <cstddef>

@@ -77,7 +77,7 @@ class GroupCopies {
   void grant(const ClaimGroup& claim, const ClaimJudgement& judgement, std::uint64_t generation);
   void update(const UpdateCopies& command);
 
-  // It is 0 while there is no record, as in the formats without this table.
+  // It is 0 while there is no record.
   std::uint64_t digest() const { return digest_; }
   void serialize(base::ByteWriter& out) const;
 

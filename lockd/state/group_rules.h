@@ -12,7 +12,6 @@ class GroupRules : private StateContext {
       : StateContext(context), copies_(copies), locks_(locks) {}
 
   void on(const Step& step, const ClaimGroup& claim) {
-    if (!has(feature::group_grants)) return;
     const ClaimJudgement judgement = copies_.judge(claim, step.ring);
     if (judgement.outcome == ClaimJudgement::Outcome::grantable)
       copies_.grant(claim, judgement, base::value(locks_.draw_token()));

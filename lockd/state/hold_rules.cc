@@ -18,9 +18,9 @@ constexpr std::size_t kHoldsEndedMax = 64;
 }  // namespace
 
 void HoldRules::on(const Step& step, const KeepLock& keep) {
-  if (!has(feature::minimum_holds) || !core_.admit(step, keep.request)) return;
+  if (!core_.admit(step, keep.request)) return;
   const Session& session = *state_.find(keep.request.session);
-  const bool ends = keep.milliseconds == KeepLock::kEnd && has(feature::own_hold_ends);
+  const bool ends = keep.milliseconds == KeepLock::kEnd;
   core_.answer(step, keep.request,
                ends ? end_own_holds(session, keep.lock, step.effects)
                     : begin_hold(session, keep, step.effects));

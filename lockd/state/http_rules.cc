@@ -44,7 +44,6 @@ void HttpRules::on(const Step& step, const OpenHttp& open) {
     step.effects.emplace_back(HttpApplied{step.origin, open.ticket, status});
   };
   const LeaseTerms* terms = state_.lease_terms();
-  if (!has(feature::http_sessions) || terms == nullptr) return refuse(Status::invalid);
   base::Duration lease = std::chrono::milliseconds(open.lease_ms);
   if (open.or_less) lease = std::min(lease, terms->limit);
   if (lease > terms->limit && !MUTANT("http_lease_exceeds_limit")) return refuse(Status::invalid);
@@ -104,7 +103,6 @@ void HttpRules::on(const Step& step, const OperateHttp& command) {
 Status HttpRules::operate(const Step& step, const Session& session, const OperateHttp& command) {
   const HttpOperation& operation = command.operation;
   Effects& effects = step.effects;
-  if (operation.is_of_format_13() && !has(feature::http_barriers)) return kHttpUnsupported;
   http_.erase_ended(session.id, session.acknowledged, command.acknowledged);
   sessions_.acknowledge(session.id, command.acknowledged);
   const std::uint64_t ahead = base::value(operation.lock) - base::value(session.acknowledged);

@@ -10,7 +10,7 @@
 namespace lockd {
 namespace {
 
-// The flags of a request in the image. The last two need feature::http_barriers.
+// The flags of a request in the image.
 constexpr std::uint8_t kIsKept = 1;
 constexpr std::uint8_t kHasLeaderValue = 2;
 constexpr std::uint8_t kHasParticipant = 4;
@@ -166,7 +166,7 @@ void HttpSessions::serialize(base::ByteWriter& out) const {
   }
 }
 
-HttpSessions HttpSessions::deserialize(base::ByteReader& in, bool has_barriers) {
+HttpSessions HttpSessions::deserialize(base::ByteReader& in) {
   HttpSessions table;
   SessionId last{};
   for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
@@ -177,12 +177,12 @@ HttpSessions HttpSessions::deserialize(base::ByteReader& in, bool has_barriers) 
     if (id <= std::exchange(last, id)) in.fail();
     if (in.failed()) break;
     table.add(id, std::move(session));
-    table.read_requests(in, id, has_barriers);
+    table.read_requests(in, id);
   }
   return table;
 }
 
-void HttpSessions::read_requests(base::ByteReader& in, SessionId id, bool has_barriers) {
+void HttpSessions::read_requests(base::ByteReader& in, SessionId id) {
   const HttpSession& session = sessions_.at(id);
   RequestId last{};
   for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
@@ -190,7 +190,7 @@ void HttpSessions::read_requests(base::ByteReader& in, SessionId id, bool has_ba
     HttpRequest request{in.u64()};
     if (in.count8(1) == 1)
       request.ended = static_cast<Status>(in.count8(static_cast<std::uint32_t>(kLastStatus)));
-    const std::uint32_t flags = in.count8(has_barriers ? kHasParticipant : kIsKept);
+    const std::uint32_t flags = in.count8(kHasParticipant);
     request.kept = (flags & kIsKept) != 0;
     request.event = in.u64();
     if ((flags & kHasLeaderValue) != 0)

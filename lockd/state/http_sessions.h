@@ -14,10 +14,6 @@
 
 namespace lockd {
 
-// This is the status of an operation that needs a newer cluster format. It is what older nodes
-// answer to the command that replaces the operation (older_form).
-constexpr Status kHttpUnsupported = Status::no_such_lock;
-
 // A request is kept until it has ended and is acknowledged. A lock ends when it leaves the table,
 // and an arrival at a barrier when it is released or withdrawn.
 struct HttpRequest {
@@ -89,16 +85,16 @@ class HttpSessions {
   // Replaces the event of a known request with the next one.
   void add_event(SessionId id, RequestId lock);
 
-  // It is 0 without sessions, as in older formats.
+  // It is 0 without sessions.
   std::uint64_t digest() const { return digest_; }
 
   void serialize(base::ByteWriter& out) const;
 
   // Marks the reader as failed if the bytes are invalid.
-  static HttpSessions deserialize(base::ByteReader& in, bool has_barriers);
+  static HttpSessions deserialize(base::ByteReader& in);
 
  private:
-  void read_requests(base::ByteReader& in, SessionId id, bool has_barriers);
+  void read_requests(base::ByteReader& in, SessionId id);
   void add_to_indexes(SessionId id, RequestId lock, const HttpRequest& request);
   void remove_from_indexes(SessionId id, RequestId lock, const HttpRequest& request);
 

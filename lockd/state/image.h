@@ -7,11 +7,7 @@
 
 namespace lockd::image {
 
-// Of the first format; with a membership behind the barriers from the second on; with the groups of
-// users, and what is being dropped, from the third on.
-inline constexpr std::uint8_t kVersion = 4;
-inline constexpr std::uint8_t kVersionWithMembership = 5;
-inline constexpr std::uint8_t kVersionWithShares = 6;
+inline constexpr std::uint8_t kVersion = 6;
 
 // Of the version and the length behind it.
 inline constexpr std::size_t kHeadLengthEnd = 5;

@@ -12,17 +12,9 @@ namespace {
 
 constexpr std::size_t kPieceBytes = 64 * 1024;
 
-// The format is not known yet, so these are the highest limits of any format.
-dlm::Limits limits_of_locks(dlm::Limits limits) {
-  limits.lockspaces = limits.resources;
-  limits.locks_per_session = std::max(limits.locks, limits.locks_per_session);
-  return limits;
-}
-
 }  // namespace
 
-State::Loader::Loader(const StateLimits& limits)
-    : state_(limits), locks_(limits_of_locks(limits.locks)) {}
+State::Loader::Loader(const StateLimits& limits) : state_(limits), locks_(limits.locks) {}
 
 void State::Loader::add(base::Bytes bytes) {
   if (failed()) return;
@@ -35,36 +27,29 @@ void State::Loader::add(base::Bytes bytes) {
 void State::Loader::read_head() {
   base::ByteReader in(head_);
   if (head_.size() < image::kHeadLengthEnd) return;
-  const std::uint8_t version = in.u8();
-  failed_ = version < image::kVersion || version > image::kVersionWithShares;
-  const bool shares = version == image::kVersionWithShares;
+  failed_ = in.u8() != image::kVersion;
   const std::uint32_t length = in.u32();
   if (failed_ || in.left() < length) return;
   base::ByteReader head(in.bytes(length));
-  state_.longest_lease_ = read_lease(head);
+  state_.cold_lease_ = read_lease(head);
   if (head.count8(1) == 1) state_.cold_ = head.ring();
-  state_.sessions_ = SessionTable::deserialize(head, state_.limits_.sessions, shares);
-  state_.lockspaces_ = LockspaceTable::deserialize(head, state_.limits_.lockspaces, shares);
-  auto barriers = barrier::Table::deserialize(head.bytes32(), state_.limits_.barriers, shares);
-  if (version != image::kVersion) state_.set_membership(read_membership(head));
-  if (shares) read_drops(head);
-  if (state_.has(feature::minimum_holds)) state_.holds_ = MinimumHolds::deserialize(head);
-  if (state_.has(feature::stored_results))
-    state_.results_ = StoredResults::deserialize(head, state_.sessions_);
-  if (state_.has(feature::node_returns)) state_.boots_ = NodeBoots::deserialize(head);
-  if (state_.has(feature::session_leases)) {
-    if (head.count8(1) == 1) state_.terms_ = LeaseTerms::deserialize(head);
-    state_.sessions_.deserialize_lease_states(head);
-  }
-  if (state_.has(feature::http_sessions))
-    state_.http_ = HttpSessions::deserialize(head, state_.has(feature::http_barriers));
-  if (state_.has(feature::retention)) state_.failures_ = Failures::deserialize(head);
-  if (state_.has(feature::machines)) {
-    state_.machines_ = Machines::deserialize(head);
-    state_.sessions_.deserialize_hosts(head);
-  }
-  if (state_.has(feature::group_grants)) state_.copies_ = GroupCopies::deserialize(head);
-  if (state_.has(feature::shares) != shares) head.fail();
+  state_.sessions_ = SessionTable::deserialize(head, state_.limits_.sessions);
+  state_.lockspaces_ = LockspaceTable::deserialize(head, state_.limits_.lockspaces);
+  auto barriers = barrier::Table::deserialize(head.bytes32(), state_.limits_.barriers);
+  state_.set_membership(read_membership(head));
+  if (state_.format() < kOldestFormat) head.fail();
+  read_drops(head);
+  state_.holds_ = MinimumHolds::deserialize(head);
+  state_.results_ = StoredResults::deserialize(head, state_.sessions_);
+  state_.boots_ = NodeBoots::deserialize(head);
+  if (head.u8() != 1) head.fail();  // The number of lease terms.
+  state_.terms_ = LeaseTerms::deserialize(head);
+  state_.sessions_.deserialize_lease_states(head);
+  state_.http_ = HttpSessions::deserialize(head);
+  state_.failures_ = Failures::deserialize(head);
+  state_.machines_ = Machines::deserialize(head);
+  state_.sessions_.deserialize_hosts(head);
+  state_.copies_ = GroupCopies::deserialize(head);
   failed_ = !barriers || !head.finish();
   if (barriers) state_.barriers_ = std::move(*barriers);
   head_read_ = true;
@@ -84,7 +69,6 @@ std::optional<State> State::Loader::finish() {
   auto locks = locks_.finish();
   if (!locks) return std::nullopt;
   state_.locks_ = std::move(*locks);
-  state_.follow_format();
   if (!is_consistent(state_)) return std::nullopt;
   return std::move(state_);
 }

@@ -38,46 +38,37 @@ bool State::Writer::write_some(base::ByteWriter& out, std::size_t about_bytes) {
 // All but the locks, behind its length.
 void State::write_head(base::Buffer& out) const {
   base::ByteWriter writer(out);
-  const bool shares = has(feature::shares);
-  writer.u8(shares        ? image::kVersionWithShares
-            : membership_ ? image::kVersionWithMembership
-                          : image::kVersion);
+  writer.u8(image::kVersion);
   writer.u32(0);
   const std::size_t begin = out.size();
-  write_lease(writer, longest_lease_);
+  write_lease(writer, cold_lease_);
   const std::optional<RingId> cold =
       MUTANT("state_cold_flag_not_replicated") ? std::nullopt : cold_;
   writer.u8(cold ? 1 : 0);
   if (cold) writer.ring(*cold);
-  sessions_.serialize(writer, shares);
-  lockspaces_.serialize(writer, shares);
+  sessions_.serialize(writer);
+  lockspaces_.serialize(writer);
   writer.u32(0);
   const std::size_t barriers_begin = out.size();
   barriers_.serialize(writer);
   set_length(out, barriers_begin);
-  if (membership_) write_membership(writer, *membership_);
-  if (shares) {
-    writer.u32(static_cast<std::uint32_t>(drops_.size()));
-    for (const auto& [session, lockspace] : drops_) {
-      writer.u64(base::value(session));
-      writer.bytes16(base::bytes_of(lockspace));
-    }
+  write_membership(writer, membership_);
+  writer.u32(static_cast<std::uint32_t>(drops_.size()));
+  for (const auto& [session, lockspace] : drops_) {
+    writer.u64(base::value(session));
+    writer.bytes16(base::bytes_of(lockspace));
   }
-  if (has(feature::minimum_holds)) holds_.serialize(writer);
-  if (has(feature::stored_results)) results_.serialize(writer);
-  if (has(feature::node_returns)) boots_.serialize(writer);
-  if (has(feature::session_leases)) {
-    writer.u8(terms_ ? 1 : 0);
-    if (terms_) terms_->serialize(writer);
-    sessions_.serialize_lease_states(writer);
-  }
-  if (has(feature::http_sessions)) http_.serialize(writer);
-  if (has(feature::retention)) failures_.serialize(writer);
-  if (has(feature::machines)) {
-    machines_.serialize(writer);
-    sessions_.serialize_hosts(writer);
-  }
-  if (has(feature::group_grants)) copies_.serialize(writer);
+  holds_.serialize(writer);
+  results_.serialize(writer);
+  boots_.serialize(writer);
+  writer.u8(1);  // The number of lease terms.
+  terms_.serialize(writer);
+  sessions_.serialize_lease_states(writer);
+  http_.serialize(writer);
+  failures_.serialize(writer);
+  machines_.serialize(writer);
+  sessions_.serialize_hosts(writer);
+  copies_.serialize(writer);
   set_length(out, begin);
 }
 

@@ -6,25 +6,8 @@
 
 namespace lockd {
 
-void LeaseRules::set_terms(const LeaseTerms& terms) {
-  if (!terms_) {
-    for (const auto& [id, session] : sessions_.sessions()) {
-      const bool forgets = MUTANT("upgrade_forgets_longest_lease");
-      sessions_.set_lease_state(id, {forgets ? terms.lease_of(session.at.node) : longest_lease_});
-    }
-    if (!state_.cold()) longest_lease_ = base::Duration::zero();
-  }
-  terms_ = terms;
-}
-
-void LeaseRules::drop_terms() {
-  longest_lease_ = state_.longest_lease();
-  terms_.reset();
-  for (const auto& [id, session] : sessions_.sessions()) sessions_.set_lease_state(id, {});
-}
-
 LeaseState LeaseRules::first_lease_state(base::NodeId node) const {
-  return terms_ ? LeaseState{terms_->lease_of(node)} : LeaseState{};
+  return {state_.lease_at(node)};
 }
 
 // The lease never falls, because the client may still rely on what its previous node promised.
@@ -40,9 +23,10 @@ void LeaseRules::raise_to_node_lease(const Session& session) {
 // An orphan's lease must not change, because its wait has begun.
 void LeaseRules::on(const Step& step, const RaiseLease& raise) {
   const Session* session = sessions_.living(raise.session, raise.generation);
-  if (!terms_ || session == nullptr || !session->attached() || session->at != step.origin) return;
-  const base::Duration lease = raise.or_less ? std::min(raise.lease, terms_->limit) : raise.lease;
-  const bool allowed = lease <= terms_->limit || MUTANT("lease_exceeds_limit");
+  if (session == nullptr || !session->attached() || session->at != step.origin) return;
+  const base::Duration limit = state_.lease_terms()->limit;
+  const base::Duration lease = raise.or_less ? std::min(raise.lease, limit) : raise.lease;
+  const bool allowed = lease <= limit || MUTANT("lease_exceeds_limit");
   if (allowed && lease > session->lease_state.length)
     sessions_.set_lease_state(session->id, {lease, true, session->lease_state.revoked});
   step.effects.emplace_back(LeaseRaised{step.origin, raise.session, raise.generation});

@@ -41,15 +41,8 @@ std::string shared_by_all(const BarrierUse& use) {
 
 }  // namespace
 
-std::string LimitAdvice::on_locks(Instant now, const State& table, const Session& session) {
+std::string LimitAdvice::on_locks(Instant now, const State& table) {
   const dlm::Limits& limits = table.limits().locks;
-  const std::size_t own = table.locks().count_of(session.id);
-  if (!table.has(feature::large_sessions) && own >= table.locks_per_session()) {
-    return "this session has " + std::to_string(own) +
-           " locks, which is the limit before cluster format " +
-           std::to_string(feature::large_sessions.format) +
-           "; release some, open another session, or " + base::kFinishUpdate;
-  }
   const std::string& heaviest = locks_.of(now, [&] { return heaviest_user(table); });
   return "the cluster has " + std::to_string(table.locks().locks()) + " locks out of " +
          std::to_string(limits.locks) + ", and the rest are reserved for users with fewer locks; " +

@@ -15,7 +15,7 @@ using base::Instant;
 
 class LimitAdvice {
  public:
-  std::string on_locks(Instant now, const State& table, const Session& session);
+  std::string on_locks(Instant now, const State& table);
   std::string on_barriers(Instant now, const State& table);
   static std::string on_lockspaces(const State& table);
 

@@ -31,9 +31,7 @@ Status status_of(dlm::Status status) {
     case dlm::Status::would_block:
       return Status::busy;
     case dlm::Status::too_many_locks:
-    case dlm::Status::session_full:
     case dlm::Status::too_many_resources:
-    case dlm::Status::too_many_lockspaces:
       return Status::too_many_locks;
     case dlm::Status::unknown_lock:
       return Status::no_such_lock;
@@ -131,9 +129,6 @@ void State::on(const Step& step, const Acquire& acquire) {
   if (const auto refused = refusal(session, acquire.lockspace)) {
     return answer(step, acquire.request, *refused);
   }
-  if (acquire.feature() != nullptr && !has(*acquire.feature())) {
-    return answer(step, acquire.request, Status::invalid);
-  }
   if (acquire.grown() && acquire.slots == 0 && (acquire.flags & adopt_orphan) != 0)
     return answer(step, acquire.request, Status::invalid);
   if ((acquire.adopts || (acquire.flags & adopt_orphan) != 0) &&
@@ -143,16 +138,13 @@ void State::on(const Step& step, const Acquire& acquire) {
   if (acquire.flags & adopt_orphan) {
     const auto orphan = find_orphan(step.origin.node, session.uid, name, acquire.mode);
     if (!orphan) return answer(step, acquire.request, orphan.error());
-    dlm::LockFlags flags = acquire.flags;
-    if (has(feature::checked_adoption)) {
-      const bool own = sessions_.find(orphan->session)->uid == session.uid;
-      const bool allowed = own || session.uid == 0 || (flags & base::lock_flag::any_user) != 0;
-      if (!allowed && !MUTANT("adoption_checked_by_daemon_only")) {
-        return answer(step, acquire.request, Status::not_permitted);
-      }
-      flags &= ~base::lock_flag::any_user;
+    const bool own = sessions_.find(orphan->session)->uid == session.uid;
+    const bool allowed =
+        own || session.uid == 0 || (acquire.flags & base::lock_flag::any_user) != 0;
+    if (!allowed && !MUTANT("adoption_checked_by_daemon_only")) {
+      return answer(step, acquire.request, Status::not_permitted);
     }
-    locks_.adopt({lock, *orphan, flags}, changes_);
+    locks_.adopt({lock, *orphan, acquire.flags & ~base::lock_flag::any_user}, changes_);
     Rules(*this).retention().note_conversion(session);
     return answer_with_changes(step, acquire.request, 1);
   }
@@ -191,7 +183,7 @@ Status State::acquire_new(const Session& session, dlm::Acquire acquire) {
       Rules(*this).recovery().waits_for_own_failure(session.id, {&part, 1}))
     return Status::deadlock;
   // The waiters may be waiting for this repair [safety rule 128].
-  if (recovers && has(feature::whole_failures) && find_retaining(acquire.on.lockspace) != nullptr &&
+  if (recovers && find_retaining(acquire.on.lockspace) != nullptr &&
       !MUTANT("recovery_waits_in_line"))
     acquire.flags = (acquire.flags & ~(head_of_queue | expedite)) | no_order;
   if (cold_failure_of(acquire.on.lockspace)) {
@@ -217,7 +209,6 @@ void State::on(const Step& step, const AcquireAll& all) {
   const auto refuse = [&](Status status) {
     for (std::size_t i = 0; i < all.parts.size(); ++i) answer(step, part_of(i), status);
   };
-  if (all.grown() && !has(feature::ranges)) return refuse(Status::invalid);
   dlm::AcquireAll request{
       lock_of(all.request, all.request.id), {}, all.flags, all.owner, all.patience};
   for (const AcquirePart& part : all.parts) {
@@ -241,12 +232,9 @@ void State::on(const Step& step, const AcquireAll& all) {
 
 void State::on(const Step& step, const Convert& convert) {
   if (!admit(step, convert.request) && !MUTANT("state_conversion_executed_again")) return;
-  if (convert.grown() && !has(feature::ranges))
-    return answer(step, convert.request, Status::invalid);
-  locks_.convert(
-      {lock_of(convert.request, convert.lock), convert.request.id, convert.mode, convert.flags,
-       convert.value, convert.patience, convert.range, has(feature::notified_refusals)},
-      changes_);
+  locks_.convert({lock_of(convert.request, convert.lock), convert.request.id, convert.mode,
+                  convert.flags, convert.value, convert.patience, convert.range},
+                 changes_);
   if (const Session* session = sessions_.find(convert.request.session))
     Rules(*this).retention().note_conversion(*session);
   answer_with_changes(step, convert.request, 1);
@@ -256,9 +244,9 @@ void State::on(const Step& step, const Release& release) {
   if (!admit(step, release.request)) return;
   dlm::Release request{lock_of(release.request, release.lock), release.token, release.flags,
                        release.value};
-  if ((release.flags & base::lock_flag::keep) != 0 && has(feature::rights)) {
+  if ((release.flags & base::lock_flag::keep) != 0) {
     request.flags &= ~(base::lock_flag::keep | base::lock_flag::busy);
-    const auto held = membership_->wanted != nullptr ? locks_.find(request.lock) : std::nullopt;
+    const auto held = membership_.wanted != nullptr ? locks_.find(request.lock) : std::nullopt;
     const bool will_be_restricted = held && is_for_members_only(*this, held->on.lockspace);
     if ((!is_in_retaining_lockspace(request.lock) && !will_be_restricted) ||
         MUTANT("retention_lock_cached"))
@@ -266,11 +254,10 @@ void State::on(const Step& step, const Release& release) {
     request.busy = (release.flags & base::lock_flag::busy) != 0;
   }
   const Session& session = *sessions_.find(release.request.session);
-  const bool is_whole = has(feature::whole_failures);
   const base::LockFlags about_failure =
-      release.flags & (base::lock_flag::lost | (is_whole ? base::lock_flag::of_whole_failures : 0));
-  if (has(feature::retention)) request.flags &= ~about_failure;
-  const auto lock = is_whole && !retaining().empty() ? locks_.find(request.lock) : std::nullopt;
+      release.flags & (base::lock_flag::lost | base::lock_flag::of_whole_failures);
+  request.flags &= ~about_failure;
+  const auto lock = !retaining().empty() ? locks_.find(request.lock) : std::nullopt;
   const base::RetainingLockspace* mark = lock ? find_retaining(lock->on.lockspace) : nullptr;
   locks_.release(
       request, changes_,
@@ -317,7 +304,6 @@ void State::on(const Step& step, const TimeOut& time_out) {
 void State::on(const Step& step, const EndDeadlock& end) {
   const Session* session = sessions_.living(end.session, end.generation);
   if (!session || !session->attached() || session->at != step.origin) return;
-  if (!has(feature::shares)) return;
   locks_.end_deadlock({{end.session, end.lock}, end.waiting}, end.ring, changes_);
   settle(0, step.effects);
 }
@@ -348,7 +334,7 @@ void State::store_result(const Session& session, RequestId lock, const Reply& re
   // The usual result costs nothing, because the lock itself shows all of it.
   const bool plain_grant = result.status == Status::granted && result.request == lock &&
                            result.notes == 0 && !result.value;
-  if (plain_grant || !has(feature::stored_results) || MUTANT("result_not_stored")) return;
+  if (plain_grant || MUTANT("result_not_stored")) return;
   results_.add(session, result);
 }
 
@@ -370,7 +356,7 @@ void State::settle(std::size_t first, Effects& effects) {
       // The program of an evicted session may still rely on a lock that it was converting.
       if (converted && session->orphaned() && !MUTANT("evicted_conversion_frees_lock")) continue;
       // A persistent lock must last until PURGE makes it an orphan.
-      if (converted && session->leaves_orphans() && has(feature::node_returns)) continue;
+      if (converted && session->leaves_orphans()) continue;
       if (converted && is_in_retaining_lockspace(change.lock)) continue;
       locks_.release({change.lock, change.token, 0, std::nullopt}, changes_);
       // A snapshot has neither of these, so they must not be left for the next command.
@@ -407,7 +393,7 @@ void State::tell_deadlocks(Effects& effects) {
     if (const Session* session = sessions_.find(deadlock.victim.session)) {
       effects.push_back(Deadlocked{session->at, session->id, session->generation, deadlock});
     }
-    if (has(feature::stored_results)) results_.add(deadlock);
+    results_.add(deadlock);
     if (deadlocks_.size() == kDeadlocksKept) deadlocks_.pop_front();
     SeenDeadlock seen;
     for (const dlm::DeadlockStep& step : deadlock.steps) {

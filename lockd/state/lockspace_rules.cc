@@ -74,7 +74,7 @@ Status LockspaceRules::leave(const Step& step, const Session& session,
     std::vector<SessionId> here;
     for (const SessionId id : lockspace->users) {
       const Session& user = *state_.find(id);
-      const bool expires = has(feature::eviction) && user.ended() && user.orphaned();
+      const bool expires = user.ended() && user.orphaned();
       if (user.at.node != step.origin.node || user.dead() || expires) continue;
       if (id != session.id) here.push_back(id);
     }
@@ -98,7 +98,7 @@ Status LockspaceRules::leave(const Step& step, const Session& session,
 }
 
 void LockspaceRules::on(const Step& step, const SetPermissions& change) {
-  if (!has(feature::lockspace_permissions) || !core_.admit(step, change.request)) return;
+  if (!core_.admit(step, change.request)) return;
   if (change.permissions > SetPermissions::kPermissionsMax)
     return core_.answer(step, change.request, Status::invalid);
   const Lockspace* lockspace = lockspaces_.find(change.lockspace);
@@ -144,14 +144,14 @@ void LockspaceRules::depart(const std::vector<Processor>& failed, Effects& effec
     tell_lockspace(name, effects);
     barrier_rules_.change_members(name, failed, effects);
   }
-  note_dead_sessions();
+  for (const SessionId id : state_.session_table().dead()) note_dead(*state_.find(id));
   recover_members(effects);
 }
 
 // Freeing a million locks takes seconds. So a dead session delays the recovery of its node only if
 // it has locks in a lockspace that the node had joined [safety rule 59].
 void LockspaceRules::note_dead(const Session& session) {
-  if (!has(feature::purges_in_turn) || session.lease_state.chosen) return;
+  if (session.lease_state.chosen) return;
   const auto has_locks = [&](const std::string& name) {
     ++work_.others;
     return state_.locks().holds_in(session.id, base::bytes_of(name));
@@ -161,15 +161,11 @@ void LockspaceRules::note_dead(const Session& session) {
     lockspaces_.keep(session.at, session.id);
 }
 
-void LockspaceRules::note_dead_sessions() {
-  for (const SessionId id : state_.session_table().dead()) note_dead(*state_.find(id));
-}
-
-// From kFormatOfShares on. What sessions of earlier lives of the node have left in its lockspaces
+// What sessions of earlier lives of the node have left in its lockspaces
 // is this one's, unless another one that is gone is waited for because of them.
 void LockspaceRules::keep_earlier_lives(const Processor& gone) {
   const std::vector<std::string> names = lockspaces_.gone_from(gone);
-  if (names.empty() || !has(feature::shares) || MUTANT("lockspace_earlier_lives_forgotten")) return;
+  if (names.empty() || MUTANT("lockspace_earlier_lives_forgotten")) return;
   for (const std::set<SessionId>* left :
        {&state_.session_table().orphans(), &state_.session_table().dead()}) {
     for (const SessionId id : *left) {
@@ -184,7 +180,7 @@ void LockspaceRules::keep_earlier_lives(const Processor& gone) {
       std::vector<Processor> others = lockspaces_.kept_by(id);
       others.push_back(at);
       // A session that has moved here may have taken locks since, which the other node never had.
-      if (has(feature::many_restarts) && !MUTANT("moved_session_keeps_no_slot"))
+      if (!MUTANT("moved_session_keeps_no_slot"))
         std::erase_if(others, [&](const Processor& other) { return other.node != gone.node; });
       for (const Processor& other : others) {
         for (const std::string& name : lockspaces_.gone_from(other)) locked.erase(name);
@@ -194,12 +190,11 @@ void LockspaceRules::keep_earlier_lives(const Processor& gone) {
   }
 }
 
-// From kFormatOfShares on. A session that is resumed on its node shows that this was not down: only
+// A session that is resumed on its node shows that this was not down: only
 // its daemon was, or its network. So the node is a member again, and what its other sessions have
 // left is like that of processes that end on a member. Who comes back elsewhere, or finds that the
 // node has joined anew, keeps the one that is gone.
 void LockspaceRules::note_resume(SessionId id, const Processor& before, Effects& effects) {
-  if (!has(feature::shares)) return;
   std::vector<Processor> lives = lockspaces_.kept_by(id);
   lives.insert(lives.begin(), before);
   const Processor now = state_.find(id)->at;
@@ -223,17 +218,16 @@ void LockspaceRules::note_resume(SessionId id, const Processor& before, Effects&
 // member, it became a keeper when it resumed. Otherwise it must not delay the recovery, because a
 // daemon that has returned can produce such orphans without end [safety rule 85].
 std::optional<RingId> LockspaceRules::ring_of_later_orphans() const {
-  if (!has(feature::node_returns) || MUTANT("later_orphans_delay_recovery")) return std::nullopt;
+  if (MUTANT("later_orphans_delay_recovery")) return std::nullopt;
   return ring_;
 }
 
 // A member that failed is recovered when its locks are freed: those that its sessions have left,
-// and those of its keepers. Before kFormatOfShares it has none, and who was resumed is in nobody's
-// way.
+// and those of its keepers.
 bool LockspaceRules::is_waited_for(const Processor& gone) {
   if (MUTANT("lockspace_recovered_too_early")) return false;
-  const bool counts_dead = !has(feature::purges_in_turn) || MUTANT("recovery_waits_for_any_purge");
-  if (state_.session_table().left_any(gone, ring_of_later_orphans(), counts_dead)) return true;
+  if (MUTANT("recovery_waits_for_any_purge") && !state_.session_table().dead().empty()) return true;
+  if (state_.session_table().has_orphans_of(gone, ring_of_later_orphans())) return true;
   while (const std::optional<SessionId> keeper = lockspaces_.keeper_of(gone)) {
     const Session* session = state_.find(*keeper);
     if (session && !session->bequeathed() && state_.locks().count_of(*keeper) > 0) return true;

@@ -33,9 +33,8 @@ class LockspaceRules : private StateContext {
   // The session has been resumed. Until then, the daemon `before` served it.
   void note_resume(SessionId id, const Processor& before, Effects& effects);
 
-  // A session has died, or the rule for dead sessions may have come into force.
+  // The session has died, or its node has departed.
   void note_dead(const Session& session);
-  void note_dead_sessions();
 
   // Reports the failed members whose locks have all been freed as recovered.
   void recover_members(Effects& effects);

@@ -21,6 +21,19 @@ std::uint64_t digest_with(std::uint64_t digest, const std::vector<LockspaceMembe
   return dlm::mix(digest, members.size());
 }
 
+// Without the terms of single users.
+std::uint64_t digest_of(const std::string& name, const Lockspace& lockspace) {
+  std::uint64_t digest = dlm::hash_bytes(4, base::bytes_of(name));
+  digest = dlm::mix(digest, std::uint64_t{lockspace.uid} << 32 | lockspace.gid);
+  digest = dlm::mix(digest, lockspace.permissions);
+  digest = dlm::mix(digest, lockspace.generation);
+  return digest_with(digest_with(digest, lockspace.members), lockspace.gone);
+}
+
+std::uint64_t digest_of_user(const std::string& name, SessionId user) {
+  return dlm::mix(dlm::hash_bytes(6, base::bytes_of(name)), base::value(user));
+}
+
 std::uint64_t digest_of_keeper(const Processor& gone, SessionId session) {
   std::uint64_t digest = dlm::mix(5, base::value(gone.node));
   digest = dlm::mix(digest, base::value(gone.incarnation));
@@ -89,36 +102,11 @@ bool LockspaceTable::full(SessionId session) const {
   return used >= limits_.per_session;
 }
 
-// Without the terms of single users.
-std::uint64_t LockspaceTable::digest_of(const std::string& name, const Lockspace& lockspace) {
-  std::uint64_t digest = dlm::hash_bytes(4, base::bytes_of(name));
-  digest = dlm::mix(digest, std::uint64_t{lockspace.uid} << 32 | lockspace.gid);
-  digest = dlm::mix(digest, lockspace.permissions);
-  digest = dlm::mix(digest, lockspace.generation);
-  digest = digest_with(digest_with(digest, lockspace.members), lockspace.gone);
-  if (digest_of_each_user_) return digest;
-  work_ += lockspace.users.size();
-  for (const SessionId user : lockspace.users) digest = dlm::mix(digest, base::value(user));
-  return digest;
-}
-
-std::uint64_t LockspaceTable::digest_of_user(const std::string& name, SessionId user) const {
-  if (!digest_of_each_user_) return 0;
-  return dlm::mix(dlm::hash_bytes(6, base::bytes_of(name)), base::value(user));
-}
-
 std::uint64_t LockspaceTable::whole_digest_of(const std::string& name, const Lockspace& lockspace) {
   std::uint64_t digest = digest_of(name, lockspace);
   work_ += lockspace.users.size();
   for (const SessionId user : lockspace.users) digest += digest_of_user(name, user);
   return digest;
-}
-
-void LockspaceTable::set_digest_of_each_user(bool each) {
-  if (each == digest_of_each_user_) return;
-  for (const auto& [name, lockspace] : lockspaces_) digest_ -= whole_digest_of(name, lockspace);
-  digest_of_each_user_ = each;
-  for (const auto& [name, lockspace] : lockspaces_) digest_ += whole_digest_of(name, lockspace);
 }
 
 template <typename Change>
@@ -311,7 +299,7 @@ std::vector<Processor> LockspaceTable::kept_by(SessionId session) const {
   return kept;
 }
 
-void LockspaceTable::serialize(base::ByteWriter& out, bool with_keepers) const {
+void LockspaceTable::serialize(base::ByteWriter& out) const {
   out.u32(static_cast<std::uint32_t>(lockspaces_.size()));
   for (const auto& [name, lockspace] : lockspaces_) {
     out.bytes16(base::bytes_of(name));
@@ -324,7 +312,6 @@ void LockspaceTable::serialize(base::ByteWriter& out, bool with_keepers) const {
     out.u32(static_cast<std::uint32_t>(lockspace.users.size()));
     for (const SessionId user : lockspace.users) out.u64(base::value(user));
   }
-  if (!with_keepers) return;
   out.u32(static_cast<std::uint32_t>(keepers_.size()));
   for (const auto& [gone, session] : keepers_) {
     out.processor(gone);
@@ -332,8 +319,7 @@ void LockspaceTable::serialize(base::ByteWriter& out, bool with_keepers) const {
   }
 }
 
-LockspaceTable LockspaceTable::deserialize(base::ByteReader& in, const LockspaceLimits& limits,
-                                           bool with_keepers) {
+LockspaceTable LockspaceTable::deserialize(base::ByteReader& in, const LockspaceLimits& limits) {
   LockspaceTable table(limits);
   const std::uint32_t count = in.count32(static_cast<std::uint32_t>(limits.lockspaces));
   for (std::uint32_t i = 0; i < count && !in.failed(); ++i) {
@@ -362,7 +348,7 @@ LockspaceTable LockspaceTable::deserialize(base::ByteReader& in, const Lockspace
     table.digest_ += table.whole_digest_of(name, lockspace);
     table.lockspaces_.emplace(name, std::move(lockspace));
   }
-  for (std::uint32_t left = with_keepers ? in.u32() : 0; left > 0 && !in.failed(); --left) {
+  for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
     const Processor gone = in.processor();
     if (table.gone_from_.count(gone) == 0) in.fail();
     table.keep(gone, SessionId{in.u64()});

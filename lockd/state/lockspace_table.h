@@ -111,23 +111,15 @@ class LockspaceTable {
 
   std::uint64_t digest() const { return digest_; }
 
-  // Whether each user is a term of the digest by itself. In formats without bounded steps the users
-  // of a lockspace are hashed in sequence, so each change of the lockspace visits all of them.
-  void set_digest_of_each_user(bool each);
-
   // The number of users that changes have visited so far.
   std::uint64_t work() const { return work_; }
 
-  // With the keepers from kFormatOfShares on; before, there are none.
-  void serialize(base::ByteWriter& out, bool with_keepers) const;
-  static LockspaceTable deserialize(base::ByteReader& in, const LockspaceLimits& limits,
-                                    bool with_keepers);
+  void serialize(base::ByteWriter& out) const;
+  static LockspaceTable deserialize(base::ByteReader& in, const LockspaceLimits& limits);
 
  private:
   template <typename Change>
   void edit(const std::string& name, Change change);
-  std::uint64_t digest_of(const std::string& name, const Lockspace& lockspace);
-  std::uint64_t digest_of_user(const std::string& name, SessionId user) const;
   std::uint64_t whole_digest_of(const std::string& name, const Lockspace& lockspace);
   void drop_if_unused(const std::string& name);
   void forget_gone(const Processor& processor, const std::string& name);
@@ -138,7 +130,6 @@ class LockspaceTable {
   std::map<Processor, std::set<std::string>> gone_from_;  // What `gone` say, by processor.
   std::set<std::pair<Processor, SessionId>> keepers_;
   std::uint64_t digest_ = 0;
-  bool digest_of_each_user_ = false;
   std::uint64_t work_ = 0;
   std::uint64_t restrictions_ = 0;
 };

@@ -12,7 +12,7 @@ constexpr Host kRemote{0, 0, true};
 
 void MachineRules::on(const Step& step, const Locate& locate) {
   const Session* session = sessions_.living(locate.session, locate.generation);
-  if (!has(feature::machines) || session == nullptr || session->at != step.origin) return;
+  if (session == nullptr || session->at != step.origin) return;
   if (!locate.is_local) {
     if (!MUTANT("forwarded_is_local")) sessions_.set_host(session->id, kRemote);
   } else if (session->host == Host{}) {
@@ -21,8 +21,7 @@ void MachineRules::on(const Step& step, const Locate& locate) {
 }
 
 void MachineRules::note_presence(base::NodeId node, const NodePresent& present) {
-  if (has(feature::machines) && present.machine != 0 &&
-      state_.membership()->in_force->find(node) != nullptr)
+  if (present.machine != 0 && state_.membership()->in_force->find(node) != nullptr)
     machines_.announce(node, {present.machine, present.boot});
 }
 
@@ -37,12 +36,6 @@ bool MachineRules::note_resume(const Session& session, base::NodeId node) {
   if (holds_where_only_members_may(state_, session.id)) return false;
   sessions_.set_host(session.id, kRemote);
   return true;
-}
-
-void MachineRules::forget_all() {
-  if (machines_.digest() == 0) return;
-  machines_ = {};
-  for (const auto& [id, session] : sessions_.sessions()) sessions_.set_host(id, {});
 }
 
 }  // namespace lockd

@@ -21,9 +21,6 @@ class MachineRules : private StateContext {
   // nothing, if that would hide a holder of a lockspace for members only.
   bool note_resume(const Session& session, base::NodeId node);
 
-  // The format has fallen below feature::machines.
-  void forget_all();
-
  private:
   Machines& machines_;
   SessionTable& sessions_;

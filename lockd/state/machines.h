@@ -27,7 +27,7 @@ class Machines {
   // Returns whether an id has changed machines. Tickets are then valid for it from `first_ticket`.
   bool follow(const MemberSet& set, std::uint64_t first_ticket);
 
-  // It is 0 while no node is known, as in the formats without this table.
+  // It is 0 while no node is known.
   std::uint64_t digest() const;
 
   void serialize(base::ByteWriter& out) const;

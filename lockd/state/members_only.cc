@@ -70,10 +70,9 @@ std::string why_option_hides_holders(const State& table, const MemberSet& next,
 }  // namespace
 
 bool is_for_members_only(const State& table, base::Bytes lockspace) {
-  const Membership* membership = table.membership();
-  return membership != nullptr &&
-         (restricts(*membership->in_force, lockspace) ||
-          (membership->wanted != nullptr && restricts(*membership->wanted, lockspace)));
+  const MemberSetPtr& wanted = table.membership()->wanted;
+  return restricts(*table.membership()->in_force, lockspace) ||
+         (wanted != nullptr && restricts(*wanted, lockspace));
 }
 
 bool admits_holder(const State& table, const Session& session, base::Bytes lockspace) {
@@ -103,7 +102,7 @@ std::string why_change_hides_holders(const State& table, const MemberSet& next) 
 }
 
 bool record_machines(const State& table, MemberSet& next) {
-  if (!table.has(feature::machines) || next.settings.retaining.empty()) return false;
+  if (next.settings.retaining.empty()) return false;
   bool has_changed = false;
   for (Member& member : next.members) {
     const MachineId announced = table.machines().of(member.id).announced.machine;

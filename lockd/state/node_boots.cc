@@ -7,7 +7,7 @@
 
 namespace lockd {
 
-bool NodeBoots::arrive(const base::Processor& daemon, std::uint64_t boot, std::size_t daemons_max) {
+bool NodeBoots::arrive(const base::Processor& daemon, std::uint64_t boot) {
   if (successor_of(daemon) == daemon) return false;
   if (nodes_.size() == kNodesMax && !nodes_.contains(daemon.node)) {
     const auto is_present = [](const auto& one) { return one.second.present; };
@@ -18,7 +18,7 @@ bool NodeBoots::arrive(const base::Processor& daemon, std::uint64_t boot, std::s
   node.boot = boot;
   node.present = true;
   std::erase(node.daemons, daemon.incarnation);
-  if (node.daemons.size() >= daemons_max) node.daemons.erase(node.daemons.begin());
+  if (node.daemons.size() >= kDaemonsMax) node.daemons.erase(node.daemons.begin());
   node.daemons.push_back(daemon.incarnation);
   return true;
 }

@@ -20,10 +20,9 @@ class NodeBoots {
   // until its sessions have expired.
   static constexpr std::size_t kNodesMax = 1024;
   static constexpr std::size_t kDaemonsMax = 255;
-  static constexpr std::size_t kDaemonsMaxBeforeManyRestarts = 16;
 
   // Returns false if the daemon was already known to be present.
-  bool arrive(const base::Processor& daemon, std::uint64_t boot, std::size_t daemons_max);
+  bool arrive(const base::Processor& daemon, std::uint64_t boot);
   void depart(base::NodeId node);
   bool is_present(base::NodeId node) const {
     const auto found = nodes_.find(node);
@@ -37,7 +36,7 @@ class NodeBoots {
   // Whether this daemon has left the ring, and no other one has been present on its node since.
   bool is_last_to_depart(const base::Processor& daemon) const;
 
-  // It is 0 while no node is known, as in the formats without this table.
+  // It is 0 while no node is known.
   std::uint64_t digest() const;
 
   void serialize(base::ByteWriter& out) const;

@@ -34,10 +34,7 @@ void NodeReturnRules::await_return(const Departure& departure, Effects& effects)
 
 void NodeReturnRules::on(const Step& step, const NodePresent& present) {
   retention_rules_.note_return(step.origin.node);
-  const std::size_t daemons_max = has(feature::many_restarts)
-                                      ? NodeBoots::kDaemonsMax
-                                      : NodeBoots::kDaemonsMaxBeforeManyRestarts;
-  if (!has(feature::node_returns) || !boots_.arrive(step.origin, present.boot, daemons_max)) return;
+  if (!boots_.arrive(step.origin, present.boot)) return;
   if (!MUTANT("orphans_lost_in_restart")) return_orphans(step);
   if (!MUTANT("lockspaces_lost_in_restart")) return_lockspaces(step);
   lockspace_rules_.recover_members(step.effects);
@@ -45,8 +42,7 @@ void NodeReturnRules::on(const Step& step, const NodePresent& present) {
 
 // A later daemon of that node may have failed, and must then be fenced.
 void NodeReturnRules::on(const Step& /*step*/, const NodeStopped& stopped) {
-  if (has(feature::remembered_stops) && boots_.is_last_to_depart(stopped.daemon))
-    retention_rules_.note_stop(stopped.daemon.node);
+  if (boots_.is_last_to_depart(stopped.daemon)) retention_rules_.note_stop(stopped.daemon.node);
 }
 
 void NodeReturnRules::return_orphans(const Step& step) {

@@ -11,7 +11,7 @@ namespace lockd {
 void OrphanRules::on(const Step& step, const DropOrphans& drop) {
   if (!core_.admit(step, drop.request)) return;
   const Session& by = *state_.find(drop.request.session);
-  const bool in_one = has(feature::shares) && !drop.lockspace.empty();
+  const bool in_one = !drop.lockspace.empty();
   std::vector<SessionId> dropped;
   bool permitted = true;
   const SessionTable& sessions = state_.session_table();

@@ -23,7 +23,7 @@ bool RecoveryRules::covers(const ConfirmFencing& confirm, const Session& session
   if (MUTANT("retention_agent_counts_as_node") && session.at.node == confirm.node) return true;
   if (confirm.agent.empty())
     return session.at.node == confirm.node && state_.is_on_recorded_machine(session);
-  if (!has(feature::instance_fencing) || MUTANT("fencing_covers_all_instances"))
+  if (MUTANT("fencing_covers_all_instances"))
     return session.agent() == confirm.agent && base::is_agent_name(confirm.agent);
   return base::parse_session_text(session.uid, session.program).owner == confirm.agent &&
          base::names_agent_machine(confirm.agent);
@@ -150,7 +150,7 @@ void RecoveryRules::end_failure(SessionId id, SessionId by, Effects& effects) {
 }
 
 void RecoveryRules::on(const Step& step, const Recover& recover) {
-  if (!has(feature::retention) || !core_.admit(step, recover.request)) return;
+  if (!core_.admit(step, recover.request)) return;
   const SessionId by = recover.request.session;
   const Failure* failure = failures_.find(recover.failure);
   if (failure == nullptr || failure->lockspace != recover.lockspace)
@@ -174,7 +174,7 @@ void RecoveryRules::on(const Step& step, const Recover& recover) {
 }
 
 void RecoveryRules::on(const Step& step, const ConfirmFencing& confirm) {
-  if (!has(feature::retention) || !core_.admit(step, confirm.request)) return;
+  if (!core_.admit(step, confirm.request)) return;
   if (confirm.ticket > locks_.next_token())
     return core_.answer(step, confirm.request, Status::invalid);
   if (confirm.agent.empty() && confirm.ticket < state_.machines().of(confirm.node).first_ticket &&

@@ -38,9 +38,7 @@ bool must_retain(const dlm::LockView& lock, const base::RetainingLockspace& mark
 
 // A lockspace can be marked while the session is an orphan, so this does not depend on the marks.
 void RetentionRules::note_unreported_grants(const Session& session) {
-  if (!has(feature::retention) || session.kind() == SessionKind::cache ||
-      state_.locks().count_of(session.id) == 0)
-    return;
+  if (session.kind() == SessionKind::cache || state_.locks().count_of(session.id) == 0) return;
   Suspect suspect = failures_.suspect(session.id);
   if (!suspect.unreported_from) suspect.unreported_from = Token{state_.locks().next_token()};
   failures_.put(session.id, suspect);
@@ -66,9 +64,7 @@ void RetentionRules::note_resume(SessionId id) {
 }
 
 void RetentionRules::note_loss(const Session& session, Loss loss) {
-  if (!has(feature::retention) || session.kind() == SessionKind::cache ||
-      state_.locks().count_of(session.id) == 0)
-    return;
+  if (session.kind() == SessionKind::cache || state_.locks().count_of(session.id) == 0) return;
   if (session.lease_state.revoked) loss.cause = FailureCause::revoked;
   Suspect suspect = failures_.suspect(session.id);
   suspect.loss = loss;
@@ -105,8 +101,7 @@ void RetentionRules::on(const Step& step, const NodeStopping& /*stopping*/) {
 }
 
 void RetentionRules::note_stop(base::NodeId node) {
-  if (has(feature::retention) && state_.membership()->in_force->find(node) != nullptr)
-    failures_.set_stopped(node, true);
+  if (state_.membership()->in_force->find(node) != nullptr) failures_.set_stopped(node, true);
 }
 
 void RetentionRules::note_return(base::NodeId node) {
@@ -182,20 +177,15 @@ dlm::Retainer RetentionRules::retainer_of(const Session& holder, const Suspect& 
 void RetentionRules::extend_failure(SessionId id, const Session& holder, const Suspect& suspect,
                                     Effects& effects) {
   const Loss loss = suspect.loss.value_or(Loss{FailureCause::died});
-  if (!has(feature::whole_failures)) {
-    sessions_.raise_generation(id);
-  } else {
-    if (loss.cause != FailureCause::died && !suspect.fenced &&
-        !MUTANT("retention_stays_harmless")) {
-      Failure failure = *failures_.find(id);
-      failure.abandoned = loss.abandoned && (failure.abandoned || failure.harmless);
-      failure.harmless = false;
-      if (failure.cause == FailureCause::died) failure.cause = loss.cause;
-      failures_.put(id, failure);
-    }
-    if (loss.expired) return;
-    sessions_.restart_wait_of_failure(id, holder.lease_state.length);
+  if (loss.cause != FailureCause::died && !suspect.fenced && !MUTANT("retention_stays_harmless")) {
+    Failure failure = *failures_.find(id);
+    failure.abandoned = loss.abandoned && (failure.abandoned || failure.harmless);
+    failure.harmless = false;
+    if (failure.cause == FailureCause::died) failure.cause = loss.cause;
+    failures_.put(id, failure);
   }
+  if (loss.expired) return;
+  sessions_.restart_wait_of_failure(id, holder.lease_state.length);
   effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::extended});
 }
 
@@ -221,7 +211,7 @@ void RetentionRules::close_retaining_lockspaces() {
   if (MUTANT("retention_open_after_cold_start")) return;
   Session nobody;
   nobody.program = "cold start";
-  const bool harmless = !has(feature::cold_fencing) || MUTANT("cold_start_skips_fencing");
+  const bool harmless = MUTANT("cold_start_skips_fencing");
   for (const base::RetainingLockspace& mark : state_.retaining()) {
     Failure failure{kNobody, mark.name, base::FailureCause::cold_start, 0, harmless};
     if (!harmless && (mark.members_only || MUTANT("cold_forgets_others"))) {
@@ -231,7 +221,8 @@ void RetentionRules::close_retaining_lockspaces() {
       }
       failure.harmless = failure.awaited.empty();
     }
-    add_failure(nobody, failure, false);
+    // It has no wait of its own, but its lease is part of the digest.
+    sessions_.set_lease_state(add_failure(nobody, failure, false), {state_.cold_lease()});
   }
 }
 

@@ -7,7 +7,7 @@
 namespace lockd {
 
 void RevocationRules::on(const Step& step, const Revoke& revoke) {
-  if (!has(feature::revocation) || !core_.admit(step, revoke.request)) return;
+  if (!core_.admit(step, revoke.request)) return;
   core_.answer(step, revoke.request, revoke_grant(step, revoke));
   core_.settle(0, step.effects);
 }
@@ -60,7 +60,7 @@ void RevocationRules::revoke_session(const Session& session, const Revocation& a
     recovery_rules_.complete_failures_of(session.id, effects);
     retention_rules_.note_loss(session, {base::FailureCause::revoked});
   }
-  // A session that became an orphan in an earlier format has no such note yet.
+  // An orphan from before the rise to format 13 may have no such note yet.
   if (session.attached() || std::holds_alternative<Orphaned>(session.standing))
     retention_rules_.note_unreported_grants(session);
   if (session.dead()) {

@@ -1,5 +1,5 @@
 // The part of lockd/state/state.h that tracks which locks are cached at each node
-// [safety rules 62 to 66]. It applies from kFormatOfRights on.
+// [safety rules 62 to 66].
 #include <utility>
 
 #include "base/mutant.h"
@@ -11,8 +11,7 @@ namespace lockd {
 // In front of its first right.
 std::optional<SessionId> State::ensure_house(const Processor& daemon) {
   if (const auto known = sessions_.house_of(daemon)) return known;
-  const std::size_t most = has(feature::many_restarts) ? kHousesMax : kHousesMaxBeforeManyRestarts;
-  if (sessions_.houses().size() >= most) return std::nullopt;
+  if (sessions_.houses().size() >= kHousesMax) return std::nullopt;
   Session house;
   house.at = house.opened_by = daemon;
   house.number = kNumberOfCaches;
@@ -36,7 +35,7 @@ void State::on(const Step& step, const Publish& publish) {
                           !MUTANT("publish_follows_resumed");
       holds.push_back({{hold.session, hold.lock}, hold.token, hold.mode, hold.owner, absent});
     }
-    locks_.publish({publish.house, right.right}, holds, changes_, has(feature::cached_locks));
+    locks_.publish({publish.house, right.right}, holds, changes_);
   }
   settle(0, step.effects);
 }

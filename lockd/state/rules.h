@@ -40,9 +40,7 @@ class State::Rules {
   MachineRules machines() const { return {context(), state_.machines_, state_.sessions_}; }
   GroupRules groups() const { return {context(), state_.copies_, state_.locks_}; }
   HoldRules holds() const { return {context(), state_.holds_, state_.locks_, state_.changes_}; }
-  LeaseRules leases() const {
-    return {context(), state_.terms_, state_.longest_lease_, state_.sessions_};
-  }
+  LeaseRules leases() const { return {context(), state_.sessions_}; }
   RevocationRules revocation() const {
     return {context(), state_.sessions_, holds(), retention(), recovery()};
   }

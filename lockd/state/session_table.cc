@@ -4,7 +4,6 @@
 #include <iterator>
 
 #include "base/check.h"
-#include "base/mutant.h"
 #include "base/session_text.h"
 #include "dlm/slots.h"
 #include "liblock/protocol/messages.h"
@@ -88,7 +87,7 @@ std::uint64_t digest_of(const Processor& daemon, OpenNumber highest) {
   return Digest(3).processor(daemon).word(base::value(highest)).value();
 }
 
-void put_session(base::ByteWriter& out, const Session& session, bool with_groups) {
+void put_session(base::ByteWriter& out, const Session& session) {
   out.u64(base::value(session.id));
   out.bytes(session.secret.bits);
   out.bytes(session.instance.bits);
@@ -106,10 +105,8 @@ void put_session(base::ByteWriter& out, const Session& session, bool with_groups
   out.u32(session.gid);
   out.u32(session.pid);
   out.bytes16(base::bytes_of(session.program));
-  if (with_groups) {
-    out.u16(static_cast<std::uint16_t>(session.groups.size()));
-    for (const std::uint32_t group : session.groups) out.u32(group);
-  }
+  out.u16(static_cast<std::uint16_t>(session.groups.size()));
+  for (const std::uint32_t group : session.groups) out.u32(group);
   out.u64(base::value(session.acknowledged));
   out.u16(static_cast<std::uint16_t>(session.replies.size()));
   for (const Reply& reply : session.replies) write_reply(out, reply);
@@ -141,7 +138,7 @@ Standing standing_of(base::ByteReader& in) {
   }
 }
 
-Session read_session(base::ByteReader& in, const SessionLimits& limits, bool with_groups) {
+Session read_session(base::ByteReader& in, const SessionLimits& limits) {
   Session session;
   session.id = SessionId{in.u64()};
   session.secret = secret_of(in);
@@ -155,7 +152,7 @@ Session read_session(base::ByteReader& in, const SessionLimits& limits, bool wit
   session.gid = in.u32();
   session.pid = in.u32();
   session.program = base::text_of(in.bytes(in.count16(kSessionTextBytesMax)));
-  if (with_groups) session.groups.resize(in.count16(kGroupsMax));
+  session.groups.resize(in.count16(kGroupsMax));
   for (std::uint32_t& group : session.groups) group = in.u32();
   session.acknowledged = RequestId{in.u64()};
   std::uint32_t replies = in.count16(static_cast<std::uint32_t>(limits.unacknowledged_max));
@@ -180,11 +177,6 @@ const std::set<SessionId>& sessions_at(const std::map<Key, std::set<SessionId>>&
   static const std::set<SessionId> kNone;
   const auto found = index.find(key);
   return found == index.end() ? kNone : found->second;
-}
-
-std::optional<RingId> orphaned_in(const Session& session) {
-  const RingId* ring = session.ring_of_orphan();
-  return ring != nullptr ? std::optional(*ring) : std::nullopt;
 }
 
 // Assigns a field of the session and updates the digests. It leaves the indexes to the caller.
@@ -333,13 +325,10 @@ const std::set<SessionId>& SessionTable::failures_of_user(base::NodeId node,
   return sessions_at(failures_per_user_, {node, uid});
 }
 
-bool SessionTable::left_any(const Processor& at, const std::optional<RingId>& except,
-                            bool counts_dead) const {
-  const auto rings = left_.find(at);
-  return rings != left_.end() && std::ranges::any_of(rings->second, [&](const auto& one) {
-           const std::optional<RingId>& orphaned_in = one.first;
-           return orphaned_in ? orphaned_in != except : counts_dead;
-         });
+bool SessionTable::has_orphans_of(const Processor& at, const std::optional<RingId>& except) const {
+  const auto rings = orphans_by_ring_.find(at);
+  return rings != orphans_by_ring_.end() &&
+         std::ranges::any_of(rings->second, [&](const auto& one) { return one.first != except; });
 }
 
 const std::set<SessionId>& SessionTable::left_with_chosen_lease(const Processor& at) const {
@@ -402,13 +391,7 @@ void SessionTable::restart_wait_of_failure(SessionId id, base::Duration lease) {
 }
 
 void SessionTable::orphan(SessionId id, const RingId& ring, bool absent) {
-  edit(id, [&](Session& session) {
-    if (session.bequeathed() && !MUTANT("state_departure_revives")) {
-      session.standing = BequeathedOrphan{ring};
-    } else {
-      session.standing = Orphaned{ring, absent};
-    }
-  });
+  edit(id, [&](Session& session) { session.standing = Orphaned{ring, absent}; });
 }
 
 void SessionTable::evict(SessionId id, const RingId& ring) {
@@ -505,18 +488,17 @@ void SessionTable::remember(SessionId id, const Reply& reply) {
   digest_ += reply_digest(id, reply);
 }
 
-void SessionTable::serialize(base::ByteWriter& out, bool with_groups) const {
+void SessionTable::serialize(base::ByteWriter& out) const {
   out.u32(static_cast<std::uint32_t>(daemons_.size()));
   for (const auto& [node, daemon] : daemons_) {
     out.processor({node, daemon.incarnation});
     out.u64(base::value(daemon.highest));
   }
   out.u32(static_cast<std::uint32_t>(sessions_.size()));
-  for (const auto& [id, session] : sessions_) put_session(out, session, with_groups);
+  for (const auto& [id, session] : sessions_) put_session(out, session);
 }
 
-SessionTable SessionTable::deserialize(base::ByteReader& in, const SessionLimits& limits,
-                                       bool with_groups) {
+SessionTable SessionTable::deserialize(base::ByteReader& in, const SessionLimits& limits) {
   SessionTable table(limits);
   std::uint32_t daemons = in.count32(static_cast<std::uint32_t>(limits.daemons_max));
   for (std::uint32_t i = 0; i < daemons && !in.failed(); ++i) {
@@ -524,10 +506,9 @@ SessionTable SessionTable::deserialize(base::ByteReader& in, const SessionLimits
     if (!table.daemons_.empty() && table.daemons_.rbegin()->first >= daemon.node) in.fail();
     table.count_open(daemon, OpenNumber{in.u64()});
   }
-  const std::size_t most = with_groups ? limits.sessions_max_with_slots : limits.sessions_max;
   std::uint32_t sessions = in.u32();  // Only the size of the table limits the failures.
   for (std::uint32_t i = 0; i < sessions && !in.failed(); ++i) {
-    Session session = read_session(in, limits, with_groups);
+    Session session = read_session(in, limits);
     SessionId last = table.sessions_.empty() ? SessionId{0} : table.sessions_.rbegin()->first;
     if (in.failed() || session.id <= last) {
       in.fail();
@@ -535,7 +516,7 @@ SessionTable SessionTable::deserialize(base::ByteReader& in, const SessionLimits
       table.add(std::move(session));
     }
   }
-  if (table.of_clients() > most || table.houses_.size() > kHousesMax) in.fail();
+  if (table.of_clients() > limits.sessions_max || table.houses_.size() > kHousesMax) in.fail();
   return table;
 }
 
@@ -616,8 +597,8 @@ void SessionTable::enter(Session& session) {
   if (!session.has_lost_client()) return;
   if (session.lease_state.chosen) {
     left_with_chosen_lease_[session.at].insert(session.id);
-  } else {
-    ++left_[session.at][orphaned_in(session)];
+  } else if (session.orphaned()) {
+    ++orphans_by_ring_[session.at][*session.ring_of_orphan()];
   }
 }
 
@@ -654,10 +635,11 @@ void SessionTable::withdraw(const Session& session) {
     if (chosen->second.empty()) left_with_chosen_lease_.erase(chosen);
     return;
   }
-  const auto at = left_.find(session.at);
-  const auto count = at->second.find(orphaned_in(session));
+  if (!session.orphaned()) return;
+  const auto at = orphans_by_ring_.find(session.at);
+  const auto count = at->second.find(*session.ring_of_orphan());
   if (--count->second == 0) at->second.erase(count);
-  if (at->second.empty()) left_.erase(at);
+  if (at->second.empty()) orphans_by_ring_.erase(at);
 }
 
 }  // namespace lockd

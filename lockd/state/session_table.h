@@ -109,14 +109,14 @@ struct Bequeathed {
   friend bool operator==(const Bequeathed&, const Bequeathed&) = default;
 };
 
-// That, and its node has departed: what it has left waits like an orphan's, but nobody resumes it.
-// A session that a forced leave has ended waits in the same way [safety rule 72].
+// A forced leave has ended it. Its locks wait like those of an orphan, but nobody resumes it
+// [safety rule 72].
 struct BequeathedOrphan {
   RingId ring;
   friend bool operator==(const BequeathedOrphan&, const BequeathedOrphan&) = default;
 };
 
-// With feature::node_returns, a closed session waits in this state when its node departs. It keeps
+// A closed session waits in this state when its node departs. It keeps
 // its orphan locks if the node returns before the EXPIRE [safety rule 85].
 struct AwaitsNode {
   RingId ring;
@@ -155,7 +155,6 @@ struct Revocation {
   std::uint32_t uid = 0;
 };
 
-// What a session has from feature::session_leases on. Before that, it is empty.
 struct LeaseState {
   base::Duration length{0};  // S in docs/internals/safety.md.
   bool chosen = false;       // The program has asked for more than its node's lease.
@@ -262,8 +261,7 @@ struct Session {
 };
 
 struct SessionLimits {
-  std::size_t sessions_max = 16384;
-  std::size_t sessions_max_with_slots = 131'072;  // From kFormatOfSlots on.
+  std::size_t sessions_max = 131'072;
   std::size_t sessions_per_user_max =
       256;                         // Of one uid at one node: uids of machines are unrelated.
   std::size_t daemons_max = 1024;  // Nodes that ever opened a session.
@@ -275,7 +273,6 @@ struct SessionLimits {
 
 // Daemons have houses beyond the limit of sessions: so many, also of earlier lives.
 constexpr std::size_t kHousesMax = 8192;
-constexpr std::size_t kHousesMaxBeforeManyRestarts = 64;
 
 class SessionTable {
  public:
@@ -315,11 +312,12 @@ class SessionTable {
   const std::set<SessionId>& of_user(base::NodeId node, std::uint32_t uid) const;
   const std::set<SessionId>& failures_of_user(base::NodeId node, std::uint32_t uid) const;
 
-  // Returns whether any orphaned or dead session remains that the daemon `at` served last. It
-  // ignores sessions that were orphaned in the ring `except`, and sessions that chose their lease,
-  // which the next function lists.
-  bool left_any(const Processor& at, const std::optional<RingId>& except = std::nullopt,
-                bool counts_dead = true) const;
+  // Returns whether any orphan remains that the daemon `at` served last. It ignores sessions that
+  // were orphaned in the ring `except`, and sessions that chose their lease.
+  bool has_orphans_of(const Processor& at,
+                      const std::optional<RingId>& except = std::nullopt) const;
+
+  // The orphaned and dead sessions that the daemon served last, and that chose their lease.
   const std::set<SessionId>& left_with_chosen_lease(const Processor& at) const;
 
   // The longest lease of any session, or zero.
@@ -357,16 +355,13 @@ class SessionTable {
   // Equal tables have equal digests, by whatever way they came about.
   std::uint64_t digest() const { return digest_; }
 
-  // With the groups of users from kFormatOfShares on.
-  void serialize(base::ByteWriter& out, bool with_groups) const;
+  void serialize(base::ByteWriter& out) const;
 
   // Reads what serialize() wrote; fails `in` if it is none, or over the limits, or contradicts
   // itself.
-  static SessionTable deserialize(base::ByteReader& in, const SessionLimits& limits,
-                                  bool with_groups);
+  static SessionTable deserialize(base::ByteReader& in, const SessionLimits& limits);
 
-  // The lease states are a separate part of the image, because they follow the cluster format
-  // there.
+  // The lease states and the hosts are separate parts of the image.
   void serialize_lease_states(base::ByteWriter& out) const;
   void deserialize_lease_states(base::ByteReader& in);
   void serialize_hosts(base::ByteWriter& out) const;
@@ -402,8 +397,7 @@ class SessionTable {
   ByUser failures_per_user_;
   ByUser dead_per_user_;
   std::size_t failures_ = 0;
-  // Counts the orphans by the ring of their mark, and the dead sessions without a ring.
-  std::map<Processor, std::map<std::optional<RingId>, std::size_t>> left_;
+  std::map<Processor, std::map<RingId, std::size_t>> orphans_by_ring_;
   std::map<Processor, std::set<SessionId>> left_with_chosen_lease_;
   std::map<base::Duration, std::size_t> counts_by_lease_;
 };

@@ -1,12 +1,13 @@
 #include "lockd/state/state.h"
 
 #include <algorithm>
+#include <initializer_list>
+#include <memory>
 #include <utility>
 
 #include "base/check.h"
 #include "base/mutant.h"
 #include "dlm/slots.h"
-#include "lockd/state/image.h"
 #include "lockd/state/members_only.h"
 #include "lockd/state/rules.h"
 
@@ -43,11 +44,6 @@ std::vector<std::pair<SessionId, std::size_t>> share_among_dead(const SessionTab
   return shares;
 }
 
-std::size_t looks_of_command(const State& state) {
-  const std::size_t looks = state.limits().looks;
-  return state.has(feature::rights) ? std::min(looks, kLooksForCommand) : looks;
-}
-
 // Returns the reply to a request that is not to be executed now.
 std::optional<Reply> reply_instead(SessionTable& sessions, StoredResults& results,
                                    const SessionLimits& limits, const Processor& origin,
@@ -73,18 +69,16 @@ std::optional<Reply> reply_instead(SessionTable& sessions, StoredResults& result
 
 }  // namespace
 
+// The value must be the one that 0.11.0 sends. The constants stand for limits that it mixes in but
+// does not apply.
 std::uint64_t StateLimits::fingerprint() const {
-  std::uint64_t fingerprint = image::kVersion;
-  for (std::uint64_t limit :
-       {std::uint64_t{sessions.sessions_max}, std::uint64_t{sessions.sessions_per_user_max},
-        std::uint64_t{sessions.daemons_max}, sessions.unacknowledged_max,
-        std::uint64_t{locks.locks}, std::uint64_t{locks.resources}, std::uint64_t{locks.lockspaces},
-        std::uint64_t{locks.locks_per_session}, std::uint64_t{lockspaces.lockspaces},
-        std::uint64_t{lockspaces.per_session}, std::uint64_t{barriers.barriers},
-        std::uint64_t{barriers.barriers_per_lockspace}, std::uint64_t{barriers.lockspaces},
-        std::uint64_t{barriers.participants}, std::uint64_t{barriers.places},
-        std::uint64_t{barriers.outcomes_per_session}, std::uint64_t{barriers.value_bytes},
-        std::uint64_t{purge_step}}) {
+  std::uint64_t fingerprint = 4;
+  for (const std::uint64_t limit : std::initializer_list<std::uint64_t>{
+           16'384, sessions.sessions_per_user_max, sessions.daemons_max,
+           sessions.unacknowledged_max, locks.locks, locks.resources, 1024, 65'536,
+           lockspaces.lockspaces, lockspaces.per_session, barriers.barriers, 1024, 1024,
+           barriers.participants, barriers.places, barriers.outcomes_per_session,
+           barriers.value_bytes, purge_step}) {
     fingerprint = dlm::mix(fingerprint, limit);
   }
   return fingerprint;
@@ -95,13 +89,16 @@ State::State(const StateLimits& limits)
       locks_(limits.locks),
       sessions_(limits.sessions),
       lockspaces_(limits.lockspaces),
-      barriers_(limits.barriers) {}
+      barriers_(limits.barriers) {
+  MemberSet nobody;
+  nobody.format = kOldestFormat;
+  set_membership({std::make_shared<const MemberSet>(nobody), nullptr, {}});
+}
 
 void State::apply(Processor origin, const Command& command, Effects& effects) {
   begin_step();
   second_ = command.second;
   locks_.set_second(second_);
-  if (has(feature::shares)) locks_.allow_looks(looks_of_command(*this));
   if (const auto* publish = std::get_if<Publish>(&command.body)) {
     for (const Publish::Right& right : publish->rights) work_.rights += 2 + right.holds.size();
   }
@@ -119,7 +116,8 @@ void State::apply(Processor origin, const Command& command, Effects& effects) {
 void State::begin_step() {
   changes_.clear();
   locks_.set_absent(&sessions_.absent());
-  if (has(feature::bounded_steps)) locks_.bound_step(limits_.purge_step);
+  locks_.bound_step(limits_.purge_step);
+  locks_.allow_looks(limits_.looks);
   work_ = {.locks = locks_.work(),
            .others = 0 - lockspaces_.work() - barriers_.work(),
            .sessions = sessions_.sessions().size(),
@@ -135,8 +133,7 @@ void State::end_step() {
 }
 
 std::uint64_t State::work_bound() const {
-  return has(feature::bounded_steps) ? last_work_.bound(limits_.purge_step, looks_of_command(*this))
-                                     : last_work_.bound();
+  return last_work_.bound(limits_.purge_step, limits_.looks);
 }
 
 void State::set_watched(bool watched) {
@@ -152,14 +149,12 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
                              Effects& effects, std::span<const base::NodeId> absent) {
   if (MUTANT("state_cold_flag_not_replicated")) cold_.reset();
   begin_step();
-  if (has(feature::bounded_steps)) locks_.allow_looks(looks_of_command(*this));
   ring_ = ring;
   barriers_.set_ring(ring);
   if (MUTANT("departures_forgotten")) return end_step();
   for (const Departure& departure : departures) {
-    const bool is_absent =
-        has(feature::absent_waiters) && std::ranges::count(absent, departure.processor.node) > 0;
-    if (has(feature::node_returns)) Rules(*this).node_returns().await_return(departure, effects);
+    const bool is_absent = std::ranges::contains(absent, departure.processor.node);
+    Rules(*this).node_returns().await_return(departure, effects);
     for (SessionId id : left_at(sessions_, departure.processor)) {
       ++work_.others;
       // What a dead one has not given up yet stays with nobody any more.
@@ -187,23 +182,11 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
   end_step();
 }
 
-void State::start_cold(RingId ring, std::uint64_t token_base, base::Duration longest_lease) {
+void State::start_cold(RingId ring, std::uint64_t token_base, base::Duration cold_lease) {
   *this = State(limits_);
   if (!MUTANT("cold_grants_at_once")) cold_ = ring;
   raise_token_base(token_base);
-  raise_longest_lease(longest_lease);
-}
-
-void State::raise_longest_lease(base::Duration at_least) {
-  longest_lease_ = std::max(longest_lease_, at_least);
-}
-
-void State::set_lease_terms(const LeaseTerms& terms) {
-  Rules(*this).leases().set_terms(terms);
-}
-
-void State::drop_lease_terms() {
-  Rules(*this).leases().drop_terms();
+  cold_lease_ = cold_lease;
 }
 
 void State::on(const Step& step, const Open& open) {
@@ -236,7 +219,7 @@ Opened State::open_session(const Step& step, const Open& open) {
   session.gid = open.gid;
   session.pid = open.pid;
   session.program = open.program;
-  if (has(feature::shares)) session.groups = open.groups;
+  session.groups = open.groups;
   session.lease_state = Rules(*this).leases().first_lease_state(step.origin.node);
   session.host = Rules(*this).machines().host_of(session);
   opened.outcome = Opened::Outcome::opened;
@@ -356,8 +339,7 @@ void State::close_session(const Session& session, Close::Cause cause, Effects& e
 // The session ends at once, but its program may rely on its locks until their deadline. So they
 // wait like those of an orphan [safety rule 72].
 void State::evict(const Step& step, const Session& session) {
-  if (!has(feature::eviction) || locks_.count_of(session.id) == 0 ||
-      MUTANT("forced_leave_frees_at_once")) {
+  if (locks_.count_of(session.id) == 0 || MUTANT("forced_leave_frees_at_once")) {
     return end_session(session, SessionEnded::Reason::closed, dlm::Ending::purged, step.effects);
   }
   const bool waited = session.orphaned();
@@ -383,7 +365,7 @@ void State::on(const Step& step, const Purge&) {
     settle(before, step.effects);
   }
   std::size_t budget = limits_.purge_step;
-  if (has(feature::purges_in_turn) && !MUTANT("purge_finishes_oldest_session")) {
+  if (!MUTANT("purge_finishes_oldest_session")) {
     const std::size_t shared = drops_.empty() ? budget : (budget + 1) / 2;
     for (const auto& [id, share] : share_among_dead(sessions_, shared)) {
       const Session* session = sessions_.find(id);
@@ -402,22 +384,20 @@ void State::on(const Step& step, const Purge&) {
 
 void State::begin_membership(const MemberSet& set,
                              std::span<const std::pair<base::NodeId, Format>> reads) {
-  Membership membership = membership_.value_or(Membership{});
-  const bool is_new_table = !membership_;
+  Membership membership = membership_;
+  const bool is_new_table = membership_.in_force->members.empty();
   membership.begin(set, reads);
   set_membership(std::move(membership));
   // No ticket from before the change may equal the next one [safety rule 130].
-  if (has(feature::machines) && machines_.follow(set, is_new_table ? 0 : next_token() + 1) &&
-      !is_new_table)
+  if (machines_.follow(set, is_new_table ? 0 : next_token() + 1) && !is_new_table)
     locks_.draw_token();
   if (is_new_table) Rules(*this).retention().close_retaining_lockspaces();
   Rules(*this).retention().forget_stops_of_former_members();
-  if (!MUTANT("new_format_forgets_dead_sessions")) Rules(*this).lockspaces().note_dead_sessions();
 }
 
 void State::on(const Step&, const ChangeMembers& change) {
-  if (!membership_ || !why_change_hides_holders(*this, change.set).empty()) return;
-  Membership membership = *membership_;
+  if (!why_change_hides_holders(*this, change.set).empty()) return;
+  Membership membership = membership_;
   membership.change(change.set);
   set_membership(std::move(membership));
 }
@@ -425,33 +405,12 @@ void State::on(const Step&, const ChangeMembers& change) {
 void State::set_membership(Membership membership) {
   membership_digest_ = membership.digest();
   membership_ = std::move(membership);
-  follow_format();
-}
-
-void State::follow_format() {
-  // The format can fall after a void attempt, and the lower one cannot store these.
-  if (!has(feature::retention)) failures_ = {};
-  if (!has(feature::whole_failures)) failures_.drop_details();
-  if (!has(feature::machines)) Rules(*this).machines().forget_all();
-  if (!has(feature::group_grants)) copies_ = {};
-  while (!has(feature::absent_waiters) && !sessions_.absent().empty()) {
-    const Session& session = *sessions_.find(*sessions_.absent().begin());
-    sessions_.orphan(session.id, RingId(*session.ring_of_orphan()));
-    locks_.on_return(session.id);
-  }
-  dlm::Limits limits = limits_.locks;
-  // There are as many lockspaces as people use: each has a lock, and locks have a limit.
-  if (has(feature::shares)) limits.lockspaces = limits.resources;
-  limits.locks_per_session = locks_per_session();
-  locks_.set_limits(limits);
-  barriers_.set_shares(has(feature::shares));
-  lockspaces_.set_digest_of_each_user(has(feature::bounded_steps));
 }
 
 void State::on(const Step& step, const ColdEnd& end) {
   if (cold_ != end.cold) return;
   cold_.reset();
-  if (terms_) longest_lease_ = base::Duration::zero();
+  cold_lease_ = base::Duration::zero();
   Rules(*this).recovery().end_cold_wait(step.effects);
   free_some(kNobody, limits_.purge_step, step.effects);
 }
@@ -496,7 +455,7 @@ std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects)
     }
     Rules(*this).lockspaces().recover_members(effects);
   }
-  const bool counts_all = has(feature::bounded_steps) && !MUTANT("purge_counts_effects_only");
+  const bool counts_all = !MUTANT("purge_counts_effects_only");
   return std::max<std::size_t>(used + (counts_all ? without_effect : 0), 1);
 }
 
@@ -563,11 +522,11 @@ std::uint64_t State::digest() const {
   digest = dlm::mix(
       digest, lockspaces_.digest() + boots_.digest() + failures_.digest() + machines_.digest());
   digest = dlm::mix(digest, barriers_.digest());
-  digest = dlm::mix(digest, static_cast<std::uint64_t>(longest_lease_.count()));
+  digest = dlm::mix(digest, static_cast<std::uint64_t>(cold_lease_.count()));
   if (!holds_.all().empty()) digest = dlm::mix(digest, holds_.digest());
   if (!copies_.all().empty()) digest = dlm::mix(digest, copies_.digest());
-  if (membership_) digest = dlm::mix(digest, membership_digest_);
-  if (terms_) digest = dlm::mix(digest, terms_->digest());
+  digest = dlm::mix(digest, membership_digest_);
+  digest = dlm::mix(digest, terms_.digest());
   for (const auto& [session, lockspace] : drops_) {
     digest = dlm::hash_bytes(dlm::mix(digest, base::value(session)), base::bytes_of(lockspace));
   }

@@ -62,12 +62,11 @@ struct StateLimits {
   barrier::Limits barriers;
 
   // About how many effects on locks one command may have by freeing those of an ended session.
-  // With bounded steps it also limits the grants and notifications that follow from one command.
+  // It also limits the grants and notifications that follow from one command.
   std::size_t purge_step = 512;
 
-  // From kFormatOfShares on: how many places in queues and holders the search for deadlocks may
-  // look at for one command; from kFormatOfRights on at most kLooksForCommand.
-  std::size_t looks = 2000;
+  // How many places in queues and holders the search for deadlocks may look at for one command.
+  std::size_t looks = kLooksForCommand;
 
   // The same for equal limits, for members to compare.
   std::uint64_t fingerprint() const;
@@ -103,6 +102,7 @@ using PendingDrops = std::set<std::pair<SessionId, std::string>>;
 
 class State final : private StateCore {
  public:
+  // It has no members and no leases until begin_membership() and set_lease_terms().
   explicit State(const StateLimits& limits = {});
 
   // Applies a command that evs delivered from `origin`; what follows is appended to `effects`. The
@@ -118,24 +118,17 @@ class State final : private StateCore {
 
   // At an ACTIVATE without a donor: drops everything and starts empty and cold, the flag naming the
   // ring. Nothing is granted until COLD_END(ring) [safety rules 51, 52].
-  void start_cold(RingId ring, std::uint64_t token_base, base::Duration longest_lease);
+  void start_cold(RingId ring, std::uint64_t token_base, base::Duration cold_lease);
 
-  // At each ACTIVATE from the second format on: the epoch's member set, and who reads which
-  // formats.
+  // At each ACTIVATE: the epoch's member set, and who reads which formats.
   void begin_membership(const MemberSet& set,
                         std::span<const std::pair<base::NodeId, Format>> reads);
 
-  // At an ACTIVATE with a donor: no token below `base` is drawn any more, and the longest lease
-  // ever promised is at least that.
+  // At an ACTIVATE with a donor: no token below `base` is drawn any more.
   void raise_token_base(std::uint64_t base) override { locks_.raise_token_base(base); }
-  void raise_longest_lease(base::Duration at_least);
 
-  // At each ACTIVATE with feature::session_leases, after its departures. The first call gives every
-  // session the table's longest lease [safety rule 92].
-  void set_lease_terms(const LeaseTerms& terms);
-
-  // Undoes that before the cluster format falls, which happens only after a void attempt.
-  void drop_lease_terms();
+  // At each ACTIVATE, after its departures.
+  void set_lease_terms(const LeaseTerms& terms) { terms_ = terms; }
 
   // The session in whose name this daemon has its rights, if it has any, and what it may not grant
   // under them to this user: locks that the order would refuse.
@@ -189,27 +182,27 @@ class State final : private StateCore {
   // The ring that made the table cold, while it is.
   std::optional<RingId> cold() const { return cold_; }
 
-  // It is null before feature::session_leases.
-  const LeaseTerms* lease_terms() const { return terms_ ? &*terms_ : nullptr; }
+  // It is never null.
+  const LeaseTerms* lease_terms() const { return &terms_; }
 
   // No lease that may be running, or that can begin in this epoch, is longer.
   base::Duration longest_lease() const;
 
   // The longest lease that may have been promised for locks that a cold table does not know.
-  base::Duration cold_lease() const { return longest_lease_; }
+  base::Duration cold_lease() const { return cold_lease_; }
 
   // The lease that every wait for this session, or for a new one at this node, must outlast.
-  base::Duration lease_of(const Session& session) const;
-  base::Duration lease_at(base::NodeId node) const;
+  base::Duration lease_of(const Session& session) const { return session.lease_state.length; }
+  base::Duration lease_at(base::NodeId node) const { return terms_.lease_of(node); }
 
   // No token below it is drawn any more: what an EXCHANGE reports of a donor's counter.
   std::uint64_t next_token() const { return locks_.next_token(); }
   StateCounts counts() const;
 
-  // Null while the cluster uses the first format.
-  const Membership* membership() const { return membership_ ? &*membership_ : nullptr; }
+  // It is never null.
+  const Membership* membership() const { return &membership_; }
 
-  Format format() const { return membership_ ? membership_->in_force->format : kFormatOfLists; }
+  Format format() const { return membership_.in_force->format; }
   bool has(const Feature& feature) const { return format() >= feature.format; }
 
   const StateLimits& limits() const { return limits_; }
@@ -273,9 +266,6 @@ class State final : private StateCore {
   bool lets_fail(const Session& session) const;
 
   bool is_present(base::NodeId node) const { return boots_.is_present(node); }
-
-  // The limit in the current cluster format.
-  std::size_t locks_per_session() const;
 
   // The last that were found here, newest last: for people. Not part of the state: who has loaded a
   // snapshot knows those that came after.
@@ -381,7 +371,6 @@ class State final : private StateCore {
   void tell_deadlocks(Effects& effects);
 
   void set_membership(Membership membership);
-  void follow_format();
 
   void write_head(base::Buffer& out) const;
 
@@ -400,10 +389,9 @@ class State final : private StateCore {
   PendingDrops drops_;
   std::optional<RingId> cold_;
 
-  // With lease terms it covers only an unfinished cold start, because each session has its own.
-  base::Duration longest_lease_{0};
-  std::optional<LeaseTerms> terms_;
-  std::optional<Membership> membership_;
+  base::Duration cold_lease_{0};  // It is zero once the cold start is over.
+  LeaseTerms terms_;
+  Membership membership_;
   std::uint64_t membership_digest_ = 0;  // Of it, since it is long and seldom changes.
 
   // What the current command has changed in the lock table.

@@ -12,8 +12,6 @@ namespace lockd {
 struct StateContext {
   using Step = StateCore::Step;
 
-  bool has(const Feature& feature) const { return state_.has(feature); }
-
   const State& state_;
   StateCore& core_;
   CommandWork& work_;

@@ -12,18 +12,9 @@
 namespace lockd {
 
 base::Duration State::longest_lease() const {
-  if (!terms_) return longest_lease_;
   const base::Duration of_sessions =
       MUTANT("record_forgets_long_sessions") ? base::Duration::zero() : sessions_.longest_lease();
-  return std::max({longest_lease_, terms_->limit, of_sessions});
-}
-
-base::Duration State::lease_of(const Session& session) const {
-  return terms_ ? session.lease_state.length : longest_lease_;
-}
-
-base::Duration State::lease_at(base::NodeId node) const {
-  return terms_ ? terms_->lease_of(node) : longest_lease_;
+  return std::max({cold_lease_, terms_.limit, of_sessions});
 }
 
 const Session* State::find_http(const HttpCredentials& credentials) const {
@@ -37,8 +28,7 @@ const Session* State::find_http(const HttpCredentials& credentials) const {
 }
 
 std::span<const base::RetainingLockspace> State::retaining() const {
-  if (!membership_) return {};
-  return membership_->in_force->settings.retaining;
+  return membership_.in_force->settings.retaining;
 }
 
 const base::RetainingLockspace* State::find_retaining(base::Bytes lockspace) const {
@@ -80,17 +70,16 @@ std::optional<SessionId> State::cold_failure_of(base::Bytes lockspace) const {
 // Until the member set first records a machine for an id, the id alone counts.
 bool State::is_on_recorded_machine(const Session& session) const {
   if (!session.agent().empty() || session.host.is_remote) return false;
-  if (!has(feature::machines) || MUTANT("confirmation_covers_id")) return true;
+  if (MUTANT("confirmation_covers_id")) return true;
   const MachineId recorded = machines_.of(session.at.node).recorded;
   if (recorded != 0) return session.host.machine == recorded;
-  const Member* member = membership_->in_force->find(session.at.node);
+  const Member* member = membership_.in_force->find(session.at.node);
   return member == nullptr || !member->replaced;
 }
 
 // An agent moves to another node when its node restarts, and must still find its own orphans.
 bool State::is_on_machine_of(const Session& owner, base::NodeId node, std::uint32_t uid) const {
-  return owner.at.node == node ||
-         (has(feature::node_returns) && uid >= kFirstUidOfAgents && owner.uid == uid);
+  return owner.at.node == node || (uid >= kFirstUidOfAgents && owner.uid == uid);
 }
 
 const Session* State::find_participant(SessionId participant) const {

@@ -43,7 +43,7 @@ class StoredResults {
 
   std::size_t size() const { return size_; }
 
-  // It is 0 while nothing is stored, as in the formats without stored results.
+  // It is 0 while nothing is stored.
   std::uint64_t digest() const { return digest_; }
 
   void serialize(base::ByteWriter& out) const;

@@ -1,5 +1,4 @@
-// The part of lockd/state/state.h that limits each user's share of common resources. It applies
-// from kFormatOfShares on; earlier formats let one user take everything.
+// The part of lockd/state/state.h that limits each user's share of common resources.
 #include "base/mutant.h"
 #include "lockd/state/shares.h"
 #include "lockd/state/state.h"
@@ -13,14 +12,13 @@ constexpr std::uint32_t kRoot = 0;
 
 std::size_t State::sessions_per_user(std::uint32_t uid) const {
   const std::size_t usual = limits_.sessions.sessions_per_user_max;
-  if (!has(feature::shares)) return usual;
-  const std::uint32_t wanted = membership_->in_force->settings.sessions_per_user;
+  const std::uint32_t wanted = membership_.in_force->settings.sessions_per_user;
   const std::size_t most = wanted == 0 ? usual : wanted;
-  return uid >= kFirstUidOfAgents && has(feature::many_agents) ? kUsersOfAgent * most : most;
+  return uid >= kFirstUidOfAgents ? kUsersOfAgent * most : most;
 }
 
 bool State::lets_lock(const Session& session, std::size_t more) const {
-  if (!has(feature::shares) || MUTANT("shares_of_locks_ignored")) return true;
+  if (MUTANT("shares_of_locks_ignored")) return true;
   return lets_take(limits_.locks.locks, locks_.locks(), more, session.uid == kRoot, [&] {
     std::size_t own = holds_.count_of(session.at.node, session.uid);
     for (const SessionId id : sessions_.of_user(session.at.node, session.uid)) {
@@ -40,20 +38,11 @@ bool State::lets_fail(const Session& session) const {
                    [&] { return sessions_.failures_of_user(session.at.node, session.uid).size(); });
 }
 
-std::size_t State::locks_per_session() const {
-  return has(feature::large_sessions) ? limits_.locks.locks : limits_.locks.locks_per_session;
-}
-
 bool State::lets_open(base::NodeId node, std::uint32_t uid) const {
   const std::size_t own = sessions_.of_user(node, uid).size();
   const std::size_t all = sessions_.of_clients();
-  if (!has(feature::shares)) {
-    return all < limits_.sessions.sessions_max && own < limits_.sessions.sessions_per_user_max;
-  }
   if (own >= sessions_per_user(uid)) return false;
-  const std::size_t most = has(feature::many_agents) ? limits_.sessions.sessions_max_with_slots
-                                                     : limits_.sessions.sessions_max;
-  return lets_take(most, all, 1, uid == kRoot, [&] { return own; });
+  return lets_take(limits_.sessions.sessions_max, all, 1, uid == kRoot, [&] { return own; });
 }
 
 }  // namespace lockd

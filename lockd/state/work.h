@@ -30,11 +30,8 @@ struct CommandWork {
 
   std::uint64_t total() const { return locks.total() + others; }
 
-  // The bound in formats without bounded steps: a command walks no more steps along lists than it
-  // changes locks. Each kind of work has a bound of its own, and cannot borrow from another kind.
-  std::uint64_t bound() const { return 2 * locks.changed + locks.searched + others + hold_search; }
-
-  // The bound with bounded steps, which does not depend on the number of locks in the table.
+  // The bound does not depend on the number of locks in the table. Each kind of work has a bound of
+  // its own, and cannot borrow from another kind.
   std::uint64_t bound(std::uint64_t purge_step, std::uint64_t looks) const {
     // A command frees a step of locks, grants a step, and frees those that went to ended sessions.
     // A request for several locks is never divided, and each look can end one wait.

@@ -21,7 +21,7 @@ constexpr std::uint64_t kRequests = 20;
 
 class Chain {
  public:
-  explicit Chain(std::uint64_t waits) : table_(limits()) {
+  explicit Chain(std::uint64_t waits) {
     hold(1);
     for (std::uint64_t owner = 1; owner <= waits; ++owner) {
       hold(owner + 1);
@@ -46,12 +46,6 @@ class Chain {
   }
 
  private:
-  static dlm::Limits limits() {
-    dlm::Limits limits;
-    limits.locks_per_session = limits.locks;
-    return limits;
-  }
-
   void hold(std::uint64_t owner) { acquire(owner, owner); }
 
   void acquire(std::uint64_t owner, std::uint64_t number) {

@@ -79,7 +79,7 @@ class TableAlone {
     effects_.clear();
   }
 
-  dlm::Table table_{dlm::Limits{.locks_per_session = 1'000'000}};
+  dlm::Table table_;
   dlm::Effects effects_;
   std::uint64_t requests_ = 0;
 };

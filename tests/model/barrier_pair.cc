@@ -305,10 +305,7 @@ std::string state_of(const barrier::Table& table) {
 }
 
 BarrierPair::BarrierPair(const Limits& limits)
-    : limits_(limits_of(limits)), model_(limits), table_(limits_), again_(limits_) {
-  table_.set_shares(true);
-  again_.set_shares(true);
-}
+    : limits_(limits_of(limits)), model_(limits), table_(limits_), again_(limits_) {}
 
 std::string BarrierPair::execute(const Command& command, bool reload) {
   if (reload) {
@@ -335,7 +332,7 @@ std::string BarrierPair::execute(const Command& command, bool reload) {
 std::string BarrierPair::reload() {
   const base::Buffer image = image_of(table_);
   if (image_of(again_) != image) return "the two tables have different images";
-  auto loaded = barrier::Table::deserialize(image, limits_, true);
+  auto loaded = barrier::Table::deserialize(image, limits_);
   if (!loaded) return "an image is refused: " + std::string(to_string(loaded.error()));
   if (loaded->digest() != table_.digest()) return "a table that was loaded has another digest";
   if (state_of(*loaded) != state_of(table_)) return "a table that was loaded is different";

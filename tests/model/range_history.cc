@@ -194,7 +194,6 @@ class RangeHistory {
 
   void convert(const dlm::LockView& lock) {
     dlm::Convert request{lock.lock, dlm::RequestId{++requests_}, any_mode(), any_flags(), {}};
-    request.notifies_if_refused = true;
     if (random_.chance(2, 3)) request.range = any_range();
     const std::string what = "convert " + text(lock.lock) +
                              text_of(request.mode, request.range.value_or(lock.range)) + " " +

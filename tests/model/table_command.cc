@@ -76,15 +76,14 @@ std::optional<dlm::ValueBlock> block_of(std::optional<unsigned char> value) {
 }
 
 void execute(dlm::Table& table, const Command& it, dlm::Effects& effects) {
-  table.bound_step(SIZE_MAX);
   switch (it.kind) {
     case Command::Kind::acquire:
       return table.acquire(dlm::Acquire{it.lock, full_name_of(it.resource), it.mode, it.flags,
                                         it.owner, 0, it.slots},
                            effects);
     case Command::Kind::convert:
-      return table.convert(
-          {it.lock, it.request, it.mode, it.flags, block_of(it.value), 0, {}, true}, effects);
+      return table.convert({it.lock, it.request, it.mode, it.flags, block_of(it.value), 0},
+                           effects);
     case Command::Kind::release: {
       const auto view = table.find(it.lock);
       const std::uint64_t token = view ? base::value(view->token) : 0;

@@ -223,7 +223,6 @@ std::string TablePair::end(const Command& command) {
   if (!table_.release_some(session, command.ending, 0, effects) || !effects.empty()) {
     return "something is left of a session that has ended";
   }
-  again_.bound_step(SIZE_MAX);
   while (!again_.release_some(session, command.ending, command.budget, effects)) {
   }
   if (again_.digest() != table_.digest()) return "ended in other pieces, the table differs";

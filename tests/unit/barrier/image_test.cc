@@ -107,12 +107,6 @@ TEST_CASE("an image beyond the limits is refused") {
   limits.barriers = 3;
   CHECK(error_of(image, limits) == LoadError::over_limit);
   limits = {};
-  limits.lockspaces = 1;
-  CHECK(error_of(image, limits) == LoadError::over_limit);
-  limits = {};
-  limits.barriers_per_lockspace = 2;
-  CHECK(error_of(image, limits) == LoadError::over_limit);
-  limits = {};
   limits.places = 3;
   CHECK(error_of(image, limits) == LoadError::over_limit);
   limits = {};

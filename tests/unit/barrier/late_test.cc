@@ -6,13 +6,12 @@
 namespace barrier {
 namespace {
 
-// With shares, as from the third format of the cluster on.
-struct Shared : Table {
-  explicit Shared(const Limits& of = {}) : Table(of), limits(of) { set_shares(true); }
+struct LateTable : Table {
+  explicit LateTable(const Limits& of = {}) : Table(of), limits(of) {}
 
   // Its image is read back as the same.
   bool reloads() const {
-    const auto loaded = Table::deserialize(image_of(*this), limits, true);
+    const auto loaded = Table::deserialize(image_of(*this), limits);
     return loaded && loaded->digest() == digest() && image_of(*loaded) == image_of(*this);
   }
 
@@ -25,8 +24,8 @@ struct Shared : Table {
 };
 
 // Of four parties 1 and 2 have arrived, and 2 has died.
-Shared broken(bool auto_delete = true, std::uint32_t parties = 4) {
-  Shared table;
+LateTable broken(bool auto_delete = true, std::uint32_t parties = 4) {
+  LateTable table;
   create(table, "b", of_count(parties), {}, auto_delete);
   arrive(table, "b", 1, 2);
   arrive(table, "b", 2, 2);
@@ -43,7 +42,7 @@ std::string create_as(Table& table, std::string_view name, const User& user, boo
 }  // namespace
 
 TEST_CASE("who comes late to a fixed barrier that a death broke is told so, and then takes part") {
-  Shared table = broken();
+  LateTable table = broken();
   CHECK(table.late("b") == 2);
   CHECK(table.reloads());
   CHECK(arrive(table, "b", 3, 2) == "arrived 3/2 g2, ended 3/2 g2");
@@ -60,19 +59,8 @@ TEST_CASE("who comes late to a fixed barrier that a death broke is told so, and 
   CHECK(table.reloads());
 }
 
-TEST_CASE("without shares nobody is told late, as before") {
-  Table table;
-  create(table, "b", of_count(3), {}, true);
-  arrive(table, "b", 1, 2);
-  arrive(table, "b", 2, 2);
-  CHECK(end(table, 2) == "ended 1/2 g1");
-  CHECK(!table.find(named("b")));
-  create(table, "b", of_count(3), {}, true);
-  CHECK(arrive(table, "b", 3, 2) == "arrived 3/2 g2, opened g2");
-}
-
 TEST_CASE("a break is forgotten with the last who was told of it") {
-  Shared table = broken();
+  LateTable table = broken();
   arrive(table, "b", 3, 2);
   end(table, 1);
   CHECK(table.late("b") == 1);
@@ -83,7 +71,7 @@ TEST_CASE("a break is forgotten with the last who was told of it") {
 }
 
 TEST_CASE("a kept barrier stays when its break is forgotten") {
-  Shared table = broken(false);
+  LateTable table = broken(false);
   end(table, 1);
   CHECK(table.find(named("b")));
   CHECK(table.late("b") == 0);
@@ -91,7 +79,7 @@ TEST_CASE("a kept barrier stays when its break is forgotten") {
 }
 
 TEST_CASE("of a dynamic barrier exactly those members come late who had not arrived") {
-  Shared table;
+  LateTable table;
   const Config config = of_members(Unit::session, OnDeath::break_it);
   create(table, "b", config, of_sessions(1, {1, 2, 3, 4}), true);
   arrive(table, "b", 1, 2);
@@ -113,7 +101,7 @@ TEST_CASE("of a dynamic barrier exactly those members come late who had not arri
 }
 
 TEST_CASE("where nodes are counted, a node is told once, and none that was there") {
-  Shared table;
+  LateTable table;
   Config config = of_count(3);
   config.unit = Unit::node;
   create(table, "b", config, of_nodes(1, {1, 2, 3}), true);
@@ -127,7 +115,7 @@ TEST_CASE("where nodes are counted, a node is told once, and none that was there
 }
 
 TEST_CASE("member nodes that had not arrived when one failed are told when they come") {
-  Shared table;
+  LateTable table;
   const Config config = of_members(Unit::node, OnDeath::break_it);
   create(table, "b", config, of_nodes(1, {1, 2, 3, 4}), true);
   arrive(table, "b", 1, 2);
@@ -141,7 +129,7 @@ TEST_CASE("member nodes that had not arrived when one failed are told when they 
 }
 
 TEST_CASE("time-outs and cancels are not told to who comes later") {
-  Shared table;
+  LateTable table;
   create(table, "b", of_count(3));
   arrive(table, "b", 1, 2);
   time_out(table, 1);
@@ -151,7 +139,7 @@ TEST_CASE("time-outs and cancels are not told to who comes later") {
 }
 
 TEST_CASE("who is late is told though all the others are back and wait for those inside") {
-  Shared table;
+  LateTable table;
   create(table, "b", with_two_steps(of_count(2)));
   arrive(table, "b", 1, 2);
   arrive(table, "b", 2, 2);
@@ -162,7 +150,7 @@ TEST_CASE("who is late is told though all the others are back and wait for those
 }
 
 TEST_CASE("a later break takes the place of an earlier one") {
-  Shared table = broken();
+  LateTable table = broken();
   arrive(table, "b", 3, 2);
   arrive(table, "b", 1, 3);
   arrive(table, "b", 3, 3);
@@ -174,7 +162,7 @@ TEST_CASE("a later break takes the place of an earlier one") {
 }
 
 TEST_CASE("a barrier that is there for late parties alone is in nobody's way") {
-  Shared table = broken();
+  LateTable table = broken();
   SUBCASE("one that is created otherwise takes its place") {
     CHECK(create(table, "b", of_count(2)) == "done 1/1");
     CHECK(arrive(table, "b", 3, 2) == "arrived 3/2 g2, opened g2");
@@ -212,7 +200,7 @@ TEST_CASE("a barrier that is there for late parties alone is in nobody's way") {
 TEST_CASE("so many late parties are remembered; of one user's barriers no more than are left") {
   Limits limits;
   limits.places = 16;
-  Shared table(limits);
+  LateTable table(limits);
   const auto break_one = [&](std::string_view name, std::uint32_t uid) {
     Effects effects;
     const User user{base::NodeId{1}, uid};
@@ -231,12 +219,10 @@ TEST_CASE("so many late parties are remembered; of one user's barriers no more t
   CHECK(table.reloads());
 }
 
-TEST_CASE("with shares who has created a barrier is remembered, and lockspaces have no limit") {
+TEST_CASE("who has created a barrier is remembered, and lockspaces have no limit") {
   Limits limits;
-  limits.barriers_per_lockspace = 1;
-  limits.lockspaces = 1;
   limits.barriers = 3;
-  Shared table(limits);
+  LateTable table(limits);
   const User user{base::NodeId{2}, 1000};
   CHECK(create_as(table, "a", user) == "done 1/1");
   CHECK(create_as(table, "b", user) == "done 1/1");
@@ -254,7 +240,7 @@ TEST_CASE("with shares who has created a barrier is remembered, and lockspaces h
 }
 
 TEST_CASE("an outcome counts whole on each account that it is kept on") {
-  Shared table;
+  LateTable table;
   create(table, "b", of_count(2));
   arrive(table, "b", 1, 2, "four");
   CHECK(table.held_by({session(1)}).places == 1);
@@ -266,10 +252,10 @@ TEST_CASE("an outcome counts whole on each account that it is kept on") {
   CHECK(table.held_by({session(2)}).bytes == 7);
 }
 
-TEST_CASE("an image of the other kind is refused") {
-  const Shared table = broken();
-  CHECK(!Table::deserialize(image_of(table)));
-  CHECK(!Table::deserialize(image_of(Table()), {}, true));
+TEST_CASE("an image of another version is refused") {
+  base::Buffer image = image_of(Table());
+  image.front() = std::byte{1};
+  CHECK(!Table::deserialize(image));
 }
 
 }  // namespace barrier

@@ -119,11 +119,9 @@ TEST_CASE("barriers are listed by name, in pieces") {
   CHECK(seen == "abc");
 }
 
-TEST_CASE("barriers and their lockspaces are bounded") {
+TEST_CASE("the number of barriers is bounded") {
   Limits limits;
   limits.barriers = 3;
-  limits.barriers_per_lockspace = 2;
-  limits.lockspaces = 2;
   Table table(limits);
   const auto in = [&](const std::string& lockspace, const std::string& name) {
     Effects effects;
@@ -132,10 +130,9 @@ TEST_CASE("barriers and their lockspaces are bounded") {
   };
   CHECK(in("x", "a") == "done 1/1");
   CHECK(in("x", "b") == "done 1/1");
-  CHECK(in("x", "c") == "refused 1/1: too many barriers");
   CHECK(in("y", "a") == "done 1/1");
   CHECK(in("y", "b") == "refused 1/1: too many barriers");
-  CHECK(in("z", "a") == "refused 1/1: too many lockspaces");
+  CHECK(in("z", "a") == "refused 1/1: too many barriers");
   CHECK(in("x", "a") == "done 1/1");
 }
 

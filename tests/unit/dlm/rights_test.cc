@@ -270,7 +270,7 @@ TEST_CASE("people see locks and no rights") {
 
 TEST_CASE("a holder that cannot enter the table leaves a placeholder in its mode") {
   Limits limits;
-  limits.locks_per_session = 1;
+  limits.locks = 3;
   Table table(limits);
   acquire(table, want(lock(1, 1), "a", Mode::ex));
   const LockName right = right_in(leave(table, lock(1, 1)));
@@ -278,7 +278,7 @@ TEST_CASE("a holder that cannot enter the table leaves a placeholder in its mode
   SUBCASE("its session has moved") {
     left_out.absent = true;
   }
-  SUBCASE("its session is at its limit") {
+  SUBCASE("the table is full") {
     acquire(table, want(lock(2, 1), "b", Mode::ex));
   }
   publish(table, right, {hold(lock(3, 1), right, 1, Mode::cr), left_out});
@@ -287,26 +287,11 @@ TEST_CASE("a holder that cannot enter the table leaves a placeholder in its mode
   CHECK(is_placeholder(table.find(placeholder_of(right)).value().flags));
   CHECK(table.find(placeholder_of(right))->mode == Mode::pr);
 
+  end(table, 2, Ending::closed);
   acquire(table, want(lock(4, 1), "a", Mode::pw));
   CHECK_FALSE(table.find(lock(4, 1))->granted);
   publish(table, placeholder_of(right));
   CHECK(table.find(lock(4, 1))->granted);
-}
-
-TEST_CASE("formats 4 and 5 publish without placeholders and without limits") {
-  Limits limits;
-  limits.locks_per_session = 1;
-  Table table(limits);
-  acquire(table, want(lock(1, 1), "a", Mode::pr));
-  const LockName right = right_in(leave(table, lock(1, 1)));
-  acquire(table, want(lock(2, 1), "b", Mode::ex));
-  std::vector<Hold> holds{hold(lock(2, 2), right, 1, Mode::pr),
-                          hold(lock(3, 1), right, 2, Mode::pr)};
-  holds[1].absent = true;
-  Effects effects;
-  table.publish(right, holds, effects, false);
-  CHECK(table.count_of(SessionId{2}) == 2);
-  CHECK(table.locks() == 2);
 }
 
 }  // namespace dlm

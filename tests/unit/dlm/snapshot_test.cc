@@ -234,9 +234,6 @@ TEST_CASE("corrupt bytes are refused or make a sound table, never a crash") {
 
 TEST_CASE("counts are believed only up to the limits and the bytes that are there") {
   Limits limits;
-  limits.lockspaces = 1;
-  CHECK(error_of(snapshot_of(example()), limits) == LoadError::over_limit);
-  limits = {};
   limits.resources = 2;
   CHECK(error_of(snapshot_of(example()), limits) == LoadError::over_limit);
 

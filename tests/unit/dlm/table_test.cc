@@ -165,8 +165,6 @@ TEST_CASE("each limit refuses with a status of its own, and only what is new") {
   Limits limits;
   limits.locks = 5;
   limits.resources = 3;
-  limits.lockspaces = 2;
-  limits.locks_per_session = 3;
   Table table(limits);
   const auto in = [&](std::string_view lockspace, std::string_view resource, LockName name) {
     return text(acquire(
@@ -174,9 +172,7 @@ TEST_CASE("each limit refuses with a status of its own, and only what is new") {
   };
   CHECK(in("a", "1", lock(1, 1)) == "granted 1/1 PR token 1");
   CHECK(in("b", "1", lock(1, 2)) == "granted 1/2 PR token 2");
-  CHECK(in("c", "1", lock(1, 3)) == "refused 1/3: too many lockspaces");
   CHECK(in("b", "2", lock(1, 3)) == "granted 1/3 PR token 3");
-  CHECK(in("b", "1", lock(1, 4)) == "refused 1/4: session full");
   CHECK(in("b", "3", lock(2, 1)) == "refused 2/1: too many resources");
   CHECK(in("b", "1", lock(2, 1)) == "granted 2/1 PR token 4");
   CHECK(in("b", "1", lock(2, 2)) == "granted 2/2 PR token 5");

@@ -16,7 +16,7 @@ constexpr std::uint32_t kNodes = 3;
 
 StateLimits small_limits() {
   StateLimits limits;
-  limits.sessions.sessions_max_with_slots = 12;
+  limits.sessions.sessions_max = 12;
   limits.sessions.sessions_per_user_max = 5;
   limits.sessions.unacknowledged_max = 6;
   limits.locks.locks = 24;
@@ -376,6 +376,13 @@ TEST_CASE("a snapshot with bytes changed is refused, or is a state that can be g
     }
   }
   CHECK(loaded > 0);
+}
+
+TEST_CASE("a snapshot in a format before the oldest is refused") {
+  Bench bench;
+  REQUIRE(bench.reload());
+  bench.use(kOldestFormat - 1);
+  CHECK_FALSE(bench.reload());
 }
 
 TEST_CASE("a snapshot with locks of a session that it does not know is refused") {

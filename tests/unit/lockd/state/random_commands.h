@@ -285,7 +285,7 @@ class RandomCommands {
 // Limits that a short history reaches.
 inline StateLimits tiny_limits(base::Random& random) {
   StateLimits limits;
-  limits.sessions.sessions_max_with_slots = random.between(3, 12);
+  limits.sessions.sessions_max = random.between(3, 12);
   limits.sessions.sessions_per_user_max = 4;
   limits.sessions.unacknowledged_max = 8;
   limits.locks.locks = random.between(4, 60);

@@ -27,13 +27,13 @@ Session session(std::uint64_t id, Processor at = daemon(1)) {
 base::Buffer image_of(const SessionTable& table) {
   base::Buffer bytes;
   base::ByteWriter writer(bytes);
-  table.serialize(writer, true);
+  table.serialize(writer);
   return bytes;
 }
 
 std::optional<SessionTable> table_of(base::Bytes image, const SessionLimits& limits = {}) {
   base::ByteReader in(image);
-  SessionTable table = SessionTable::deserialize(in, limits, true);
+  SessionTable table = SessionTable::deserialize(in, limits);
   if (!in.finish()) return std::nullopt;
   return table;
 }
@@ -166,7 +166,7 @@ TEST_CASE("the image of a table with a bit flipped is refused, or is of another 
 
 TEST_CASE("an image over the limits, or one that contradicts itself, is refused") {
   SessionLimits small;
-  small.sessions_max_with_slots = 2;
+  small.sessions_max = 2;
   CHECK_FALSE(table_of(image_of(sample()), small).has_value());
   small = {};
   small.daemons_max = 1;
@@ -198,31 +198,26 @@ TEST_CASE("an image over the limits, or one that contradicts itself, is refused"
   CHECK_FALSE(table_of(image_with([](Session& s) { s.id = SessionId{0}; })).has_value());
 }
 
-TEST_CASE("a table knows whose sessions were left, orphans and dead ones, by life of the node") {
+TEST_CASE("a table knows whose sessions are orphans, by life of the node") {
   const Processor first = daemon(1, 1);
   const Processor second = daemon(1, 2);
   SessionTable table(SessionLimits{});
   table.add(session(10, first));
   table.add(session(20, first));
-  CHECK_FALSE(table.left_any(first));
+  CHECK_FALSE(table.has_orphans_of(first));
   table.orphan(SessionId{10}, ring(5));
   table.orphan(SessionId{20}, ring(5));
-  CHECK(table.left_any(first));
-  CHECK_FALSE(table.left_any(second));
-  CHECK(table_of(image_of(table))->left_any(first));
+  CHECK(table.has_orphans_of(first));
+  CHECK_FALSE(table.has_orphans_of(second));
+  CHECK(table_of(image_of(table))->has_orphans_of(first));
 
   table.attach(SessionId{10}, second, Generation{2});
-  CHECK(table.left_any(first));
+  CHECK(table.has_orphans_of(first));
+  CHECK(table.has_orphans_of(first, ring(6)));
+  CHECK_FALSE(table.has_orphans_of(first, ring(5)));
   table.kill(SessionId{20}, dlm::Ending::node_gone);
-  CHECK(table.left_any(first));
-  table.bequeath(SessionId{20});  // Waits for nobody.
-  CHECK_FALSE(table.left_any(first));
-  table.orphan(SessionId{20}, ring(6));
-  CHECK(table.left_any(first));
-  table.kill(SessionId{20}, dlm::Ending::node_gone);
-  table.remove(SessionId{20});
-  CHECK_FALSE(table.left_any(first));
-  CHECK_FALSE(table.left_any(second));
+  CHECK_FALSE(table.has_orphans_of(first));
+  CHECK_FALSE(table.has_orphans_of(second));
 }
 
 // What the table keeps for each user.
@@ -235,7 +230,7 @@ constexpr std::uint32_t kModest = 1001;
 StateLimits small() {
   StateLimits limits;
   limits.locks.locks = limits.locks.resources = 128;
-  limits.sessions.sessions_max_with_slots = 64;
+  limits.sessions.sessions_max = 64;
   limits.sessions.sessions_per_user_max = 10;
   return limits;
 }
@@ -314,7 +309,7 @@ TEST_CASE("sessions of one user at a node have a limit that the cluster sets") {
 
 TEST_CASE("a machine outside the ring has as many sessions as many users") {
   StateLimits limits = small();
-  limits.sessions.sessions_max_with_slots = 10'000;
+  limits.sessions.sessions_max = 10'000;
   Bench bench(limits);
   CHECK(bench.state.sessions_per_user(kGreedy) == 10);
   CHECK(bench.state.sessions_per_user(kFirstUidOfAgents + 7) == 10 * kUsersOfAgent);

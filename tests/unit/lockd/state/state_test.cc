@@ -99,7 +99,7 @@ TEST_CASE("one user has a limited number of sessions at a node, and the OPEN's n
 
 TEST_CASE("sessions of all users together are limited, and so are daemons") {
   StateLimits limits;
-  limits.sessions.sessions_max_with_slots = 2;
+  limits.sessions.sessions_max = 2;
   limits.sessions.daemons_max = 3;
   Bench bench(limits);
   bench.open(kOne, 1, 0);
