@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/fields.h"
-#include "base/mutant.h"
 
 namespace lockd {
 namespace {
@@ -134,50 +133,6 @@ Bits bits_of(base::ByteReader& in) {
   return value;
 }
 
-// A request that the nodes of an older format answer with `invalid`.
-OlderForm refused_without(const Feature& feature, const Request& request, const char* name) {
-  Acquire refused;
-  refused.request = request;
-  refused.lockspace = refused.resource = name;
-  refused.flags = base::lock_flag::right;
-  return {feature.format, refused};
-}
-
-std::optional<OlderForm> form_without_retention(const Command::Body& body) {
-  if (const auto* recover = std::get_if<Recover>(&body))
-    return refused_without(feature::retention, recover->request, "recovery");
-  if (const auto* confirm = std::get_if<ConfirmFencing>(&body))
-    return refused_without(*confirm->feature(), confirm->request, "recovery");
-  if (const auto* close = std::get_if<Close>(&body); close != nullptr && close->grown())
-    return OlderForm{feature::retention.format, Close{close->session, close->generation}};
-  const auto* release = std::get_if<Release>(&body);
-  if (release == nullptr || (release->flags & base::lock_flag::lost) == 0) return std::nullopt;
-  Release plain = *release;
-  plain.flags &= base::lock_flag::for_release;
-  return OlderForm{feature::retention.format, plain};
-}
-
-// A daemon sends these flags only from the format before, which knows lock_flag::lost.
-std::optional<OlderForm> form_without_whole_failures(const Command::Body& body) {
-  const auto* release = std::get_if<Release>(&body);
-  if (release == nullptr || (release->flags & base::lock_flag::of_whole_failures) == 0)
-    return std::nullopt;
-  Release plain = *release;
-  plain.flags &= base::lock_flag::for_release | base::lock_flag::lost;
-  return OlderForm{feature::whole_failures.format, plain};
-}
-
-std::optional<OlderForm> form_without_ranges(const Command::Body& body) {
-  if (const auto* convert = std::get_if<Convert>(&body); convert != nullptr && convert->grown())
-    return refused_without(feature::ranges, convert->request, "range");
-  const auto* all = std::get_if<AcquireAll>(&body);
-  if (all == nullptr || !all->grown()) return std::nullopt;
-  AcquireAll refused = *all;
-  refused.flags = base::lock_flag::right;
-  for (AcquirePart& part : refused.parts) part.range = {};
-  return OlderForm{feature::ranges.format, refused};
-}
-
 }  // namespace
 
 Secret secret_of(base::ByteReader& in) {
@@ -194,64 +149,6 @@ void encode(const Command& command, base::Buffer& out) {
 void encode(const Command::Body& body, std::uint32_t second, base::Buffer& out) {
   base::ByteWriter(out).u32(second);
   std::visit([&](const auto& one) { write(out, one); }, body);
-}
-
-std::optional<OlderForm> older_form(const Command::Body& body) {
-  const auto* open = std::get_if<Open>(&body);
-  if (open != nullptr && !open->groups.empty()) {
-    Open plain = *open;
-    plain.groups.clear();
-    return OlderForm{feature::shares.format, plain};
-  }
-  const auto* drop = std::get_if<DropOrphans>(&body);
-  if (drop != nullptr && !drop->lockspace.empty()) {
-    DropOrphans plain = *drop;
-    plain.lockspace.clear();
-    return OlderForm{feature::shares.format, plain};
-  }
-  const auto* acquire = std::get_if<Acquire>(&body);
-  if (acquire != nullptr && acquire->feature() != nullptr) {
-    Acquire refused = *acquire;
-    refused.slots = 0;
-    refused.range = {};
-    refused.recovery = false;
-    refused.adopts.reset();
-    refused.flags = base::lock_flag::right;  // Which no request can have: invalid, say all.
-    return OlderForm{acquire->feature()->format, refused};
-  }
-  if (acquire != nullptr && (acquire->flags & base::lock_flag::any_user) != 0) {
-    Acquire plain = *acquire;
-    plain.flags &= ~base::lock_flag::any_user;
-    return OlderForm{feature::checked_adoption.format, plain};
-  }
-  if (const auto* keep = std::get_if<KeepLock>(&body))
-    return refused_without(*keep->feature(), keep->request, "minimum hold");
-  if (const auto* change = std::get_if<SetPermissions>(&body))
-    return refused_without(feature::lockspace_permissions, change->request,
-                           "lockspace permissions");
-  if (const auto* revoke = std::get_if<Revoke>(&body))
-    return refused_without(feature::revocation, revoke->request, "revocation");
-  if (std::holds_alternative<Locate>(body) || std::holds_alternative<HolderGone>(body))
-    return OlderForm{feature::machines.format, Purge{}};
-  if (std::holds_alternative<ClaimGroup>(body) || std::holds_alternative<UpdateCopies>(body))
-    return OlderForm{feature::group_grants.format, Purge{}};
-  if (const auto* http = std::get_if<OperateHttp>(&body);
-      http != nullptr && http->operation.is_of_format_13()) {
-    // No request has the number 0, so older nodes answer this with kHttpUnsupported.
-    return OlderForm{feature::http_barriers.format,
-                     OperateHttp{http->ticket, http->credentials, {}, {HttpOperation::Kind::keep}}};
-  }
-  if (auto form = form_without_whole_failures(body)) return form;
-  if (auto form = form_without_retention(body)) return form;
-  if (auto form = form_without_ranges(body)) return form;
-  const auto* release = std::get_if<Release>(&body);
-  if (release != nullptr && (release->flags & base::lock_flag::keep) != 0) {
-    if (MUTANT("right_asked_of_old_nodes")) return std::nullopt;
-    Release plain = *release;
-    plain.flags &= ~(base::lock_flag::keep | base::lock_flag::busy);
-    return OlderForm{feature::rights.format, plain};
-  }
-  return std::nullopt;
 }
 
 std::optional<Command> decode_command(const RingId& ring, base::Bytes bytes) {

@@ -417,14 +417,6 @@ struct Command {
 void encode(const Command& command, base::Buffer& out);
 void encode(const Command::Body& body, std::uint32_t second, base::Buffer& out);
 
-// What is said in place of a command that members can not read below this format; nothing if they
-// can.
-struct OlderForm {
-  Format below = 0;
-  Command::Body body;
-};
-std::optional<OlderForm> older_form(const Command::Body& body);
-
 // The command of this ring that is exactly these bytes, or nothing if they are none.
 std::optional<Command> decode_command(const RingId& ring, base::Bytes bytes);
 
