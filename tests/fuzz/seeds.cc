@@ -168,7 +168,7 @@ void of_the_ring(Seeds& seeds) {
   evs::encode_member_message(std::span(groups, 1), {{&member.number, 1}, true, {&member, 1}}, {},
                              direct);
   queue.push(evs::Service::agreed, direct);
-  queue.push(evs::Service::agreed, liblock::group::encode_control(liblock::group::Offer{}));
+  queue.push(evs::Service::agreed, liblock::group::encode_control(liblock::group::Bid{}));
   queue.push(evs::Service::agreed, liblock::group::encode_control(liblock::group::Chunk{}));
   while (!queue.empty()) frames.piece(queue.pack(50).payload);
   seeds.write("frames", payloads);
@@ -445,7 +445,13 @@ void of_requests(Seeds& seeds) {
        GroupSend{true, true, {}, text("offer")},
        GroupSend{false, false, {{kOne, evs::kFirstMemberNumber}}, text("direct")},
        EvsProcessesQuery{2, {}, true}, EvsExit{3, group}},
-      {evs, GroupEnter{1, group, 7, "member", base::MemberRole::joiner, true, {5, 1, true}},
+      {evs,
+       GroupEnter{.query = 1,
+                  .group = group,
+                  .pid = 7,
+                  .name = "member",
+                  .role = base::MemberRole::joiner,
+                  .copy = {5, 1, true}},
        GrantClaim{{}, GrantClaim::Purpose::create, {}, 0, false, true, {{kOne, 7}}},
        CopyStatus{9, true}, CopiesQuery{2, {}, {}}, GiveUpCopies{3, group, 5}},
       {query, StopNode{1, NodeId{2}, "reason"}, ChangeKey{2, false, {"key", 2, "v"}},

@@ -150,22 +150,27 @@ std::deque<State> tables_in(const std::vector<RingMessage>& messages) {
   return tables;
 }
 
-TEST_CASE("what was sent in format 13 is understood, and so is the table") {
-  int samples = 0;
+// The samples from format 13 on, which are those with saved tables.
+std::vector<fs::path> current_samples() {
+  std::vector<fs::path> samples;
   for (const auto& folder : fs::directory_iterator(RINGLOCK_SAMPLES)) {
-    // Only the samples from format 13 on have saved tables.
-    if (!fs::exists(folder.path() / "datagrams") || !fs::exists(folder.path() / "1.table"))
-      continue;
-    CAPTURE(folder.path().filename().string());
-    ++samples;
-    const auto messages = Wire(folder.path()).of_replicas();
+    if (fs::exists(folder.path() / "datagrams") && fs::exists(folder.path() / "1.table"))
+      samples.push_back(folder.path());
+  }
+  REQUIRE_FALSE(samples.empty());
+  return samples;
+}
+
+TEST_CASE("what was sent in format 13 is understood, and so is the table") {
+  for (const fs::path& sample : current_samples()) {
+    CAPTURE(sample.filename().string());
+    const auto messages = Wire(sample).of_replicas();
     std::set<std::size_t> kinds;
     for (const RingMessage& message : messages) kinds.insert(message.body.index());
     CHECK(std::ranges::any_of(tables_in(messages),
                               [](const State& table) { return table.counts().sessions > 0; }));
     CHECK(kinds.size() >= 8);  // From EXCHANGE to READY.
   }
-  CHECK(samples > 0);
 }
 
 // ---- The contents of tests/cluster/released/workload.py ----
@@ -390,8 +395,19 @@ TEST_CASE("the sample saved tables of format 13 match their voting records") {
     CHECK(saved->vouches_for == saved->table->origin);
     CHECK(saved->unrecorded_stops.empty() == (node != "1"));  // Node 2 stopped without a quorum.
     check_lasting_contents_of_format_13(saved->table->state);
-    CHECK(std::ranges::contains_subrange(base::bytes_of(file), image_of(saved->table->state)));
     CHECK(saved->table->state.minimum_holds().all().size() == 1);
+  }
+}
+
+TEST_CASE("every saved table is written back to the same bytes") {
+  for (const fs::path& sample : current_samples()) {
+    CAPTURE(sample.filename().string());
+    const auto stored = choose_set_record(base::bytes_of(read_whole(sample / "1.record2")));
+    REQUIRE(stored);
+    const std::string file = read_whole(sample / "1.table");
+    const auto saved = decode_saved_table(base::bytes_of(file), stored->record, StateLimits{});
+    REQUIRE((saved && saved->table));
+    CHECK(std::ranges::contains_subrange(base::bytes_of(file), image_of(saved->table->state)));
   }
 }
 
@@ -433,6 +449,16 @@ TEST_CASE("the sample notes of format 13 name a holder and a copy of a group") {
 }
 
 TEST_CASE("the sample frames of protocol 12 are decoded, and encoded to the same bytes") {
+  namespace wire = liblock::protocol;
+  for (const fs::path& sample : current_samples()) {
+    CAPTURE(sample.filename().string());
+    CHECK_FALSE(sampled_frames<wire::Request>(sample / "requests", wire::decode_request).empty());
+    CHECK_FALSE(
+        sampled_frames<wire::Response>(sample / "responses", wire::decode_response).empty());
+  }
+}
+
+TEST_CASE("the sample frames of protocol 12 have their contents") {
   namespace wire = liblock::protocol;
   const auto requests =
       sampled_frames<wire::Request>(sample_of_format_13() / "requests", wire::decode_request);
