@@ -74,6 +74,24 @@ TEST_CASE("every table with HTTP sessions loads") {
   for (std::uint64_t seed = 1; seed <= 200; ++seed) run_until_reloaded_each_time(seed, true);
 }
 
+TEST_CASE("a table loads in which two holders of a cached lock have the same token") {
+  Bench bench;
+  Client client = bench.client(kOne, 1, 0);
+  const Reply first = bench.acquire(client, "cached", dlm::Mode::pr);
+  bench.apply(kOne, Release{client.request(client.next++), first.request, first.token,
+                            base::lock_flag::keep, std::nullopt});
+  const SessionId house = *bench.state.houses().begin();
+  const dlm::LockView right = bench.state.locks_of(house, 1).at(0);
+  const Token twice{base::value(right.token) + 1};
+  const auto hold = [&](std::uint64_t id) {
+    return Publish::Hold{client.session, client.generation, RequestId{id},
+                         twice,          dlm::Mode::pr,     {}};
+  };
+  bench.apply(kOne, Publish{house, {{right.lock.acquired_by, {hold(100), hold(101)}}}});
+  REQUIRE(bench.state.locks().count_of(client.session) == 2);
+  CHECK(bench.reload());
+}
+
 // 0.11.0 wrote this image of a table that had risen to format 13 while it was in use. Its contents
 // cannot arise in format 13, but stay until the programs concerned have gone.
 constexpr std::string_view kRisenImage =
