@@ -3,6 +3,8 @@
 #include "base/crc32c.h"
 #include "liblock/fence/fence_record.h"
 #include "lockd/members/ancestry.h"
+#include "lockd/migrate/format1_record.h"
+#include "lockd/migrate/migration.h"
 #include "lockd/record/set_record.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -30,14 +32,17 @@ base::Buffer with_record_header(base::Bytes body) {
   return slot;
 }
 
+void check_migration(const lockd::Record& record) {
+  require(!lockd::needs_migration(lockd::migrated(record, lockd::StoreId{1})),
+          "one migration is enough");
+}
+
 void check_first_format(base::Bytes file) {
-  if (const auto record = lockd::choose_record(file))
-    require(lockd::decode_record(encode_record(*record)) == record,
-            "a record of format 1 survives a round trip");
+  if (const auto record = lockd::choose_format1_record(file)) check_migration(*record);
 }
 
 void check_later_formats(base::Bytes file) {
-  lockd::choose_set_record(file);
+  if (const auto chosen = lockd::choose_set_record(file)) check_migration(chosen->record);
   const auto found = lockd::decode_set_record(file);
   if (!found) return;
   const auto again = lockd::decode_set_record(encode_set_record(found->record, found->file));
@@ -60,7 +65,7 @@ void check_fence(base::Bytes bytes) {
 void run(const std::uint8_t* data, std::size_t size) {
   const base::Bytes bytes = bytes_of(data, size);
   check_first_format(bytes);
-  check_first_format(sealed(bytes, lockd::kRecordSlotBytes));
+  check_first_format(sealed(bytes, lockd::kFormat1SlotBytes));
   check_later_formats(bytes);
   check_later_formats(with_record_header(bytes));
   check_fence(bytes);
