@@ -22,14 +22,13 @@ struct Epoch {
   friend auto operator<=>(const Epoch&, const Epoch&) = default;
 };
 
-// What an attempt rests on, from the second format on: whose disks had to write it, and what was
+// What an attempt rests on: whose disks had to write it, and what was
 // known then [safety rules 30, 32].
 struct Basis {
-  MemberSetPtr set;  // The attempt's own.
-  bool by_all =
-      false;  // Every member of it had to write, not a majority [safety rules 27, 28, 46].
+  MemberSetPtr set;     // The attempt's own.
+  bool by_all = false;  // Every member of it had to write, not a majority [safety rules 27, 28].
 
-  // The last epoch that was known active, and its set: null in the first format, and before all.
+  // The last epoch that was known active, and its set: null before the first one.
   Epoch last_active;
   MemberSetPtr last_set;
 
@@ -42,7 +41,7 @@ using BasisPtr = std::shared_ptr<const Basis>;
 struct Attempt {
   Epoch epoch;
   std::vector<base::Processor> members;  // Sorted.
-  BasisPtr basis{};                      // Null in the first format.
+  BasisPtr basis{};                      // Null in a plain EXCHANGE and an old record.
 
   // An epoch is attempted once, so its name stands for its basis too.
   friend bool operator==(const Attempt& a, const Attempt& b) {
@@ -61,7 +60,7 @@ struct Overruled {
 void write_epoch(base::ByteWriter& out, const Epoch& epoch);
 Epoch read_epoch(base::ByteReader& in);
 
-// Without its basis, as in the first format; lockd/record/set_record.h has the other form.
+// Without its basis, as in a plain EXCHANGE; lockd/record/set_codec.h has the other form.
 void write_attempt(base::ByteWriter& out, const Attempt& attempt);
 Attempt read_attempt(base::ByteReader& in);
 

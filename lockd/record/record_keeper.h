@@ -11,7 +11,7 @@
 
 namespace lockd {
 
-// A write of the record that the driver is to make durable: encode_record(record) into
+// A write of the record that the driver is to make durable: encode_set_record() into
 // slot_of(record.generation), then fdatasync, then Replica::handle_record_written(id).
 struct RecordWrite {
   std::uint64_t id = 0;

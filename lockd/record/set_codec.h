@@ -10,8 +10,8 @@
 
 namespace lockd {
 
-// Encodes data that refers to member sets, such as the attempts in voting records and exchanges of
-// format 2. Each set is written once at the start, and the rest refers to it by index.
+// Encodes data that refers to member sets, such as the attempts in voting records and exchanges.
+// Each set is written once at the start, and the rest refers to it by index.
 class SetWriter {
  public:
   // The set's place among those that finish() writes; 0 for none.
