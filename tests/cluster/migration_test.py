@@ -8,6 +8,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -250,13 +251,22 @@ def test_an_old_daemon_grants_nothing_with_a_migrated_record(start_cluster: Call
     assert not cluster.grants(1)
 
 
-@pytest.mark.parametrize("release", OLD_RELEASES)
-def test_an_old_library_gets_no_lock(start_cluster: Callable[..., Site], release: str, tmp_path: Path) -> None:
+def test_an_old_library_gets_no_lock(start_cluster: Callable[..., Site], tmp_path: Path) -> None:
     cluster = start_cluster(1, kind=Site)
-    ended = h.released(release).ask(cluster.socket(1), "run", "-n", "jobs", "--", "touch", str(tmp_path / "ran"))
+    ended = h.released(h.FIRST_RELEASE).ask(cluster.socket(1), "run", "-n", "jobs", "--", "touch", str(tmp_path / "ran"))
     assert ended.returncode != 0 and not (tmp_path / "ran").exists(), ended
-    cluster.await_log(1, "0.11.0")
+    cluster.await_log(1, "library that is too old", "0.11.0")
     assert cluster.lockctl(1, "run", "-n", "jobs", "--", "true").returncode == 0
+
+
+def test_an_old_library_cannot_enter_a_group(start_cluster: Callable[..., Site]) -> None:
+    """Its sessions cannot be told from those of the last release, so only this is refused."""
+    cluster, old = start_cluster(1, kind=Site), h.released(h.OUTDATED_RELEASE, "python", "liblock.so.0")
+    variables = {"LOCKD_SOCKET": cluster.socket(1), "RINGLOCK_LIBRARY": f"{old.folder}/liblock.so.0",
+                 "PYTHONPATH": f"{old.folder}/python"}
+    program = "import ringlock; ringlock.member('store', 'old', save=print, load=print).receive()"
+    assert h.run(sys.executable, "-B", "-c", program, env=os.environ | variables).returncode != 0
+    cluster.await_log(1, "library that is too old", "0.11.0")
 
 
 def frames(data: bytes) -> list[bytes]:
