@@ -128,7 +128,6 @@ ringlock_library(lockd_core MUTABLE COUNTED
     clients/sessions/lapse_detector.cc
     clients/sessions/loss_detector.cc
     clients/sessions/losses.cc
-    clients/sessions/old_libraries.cc
     clients/sessions/session_leases.cc
     clients/sessions/sessions.cc
     clients/sessions/slots.cc
