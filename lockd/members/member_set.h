@@ -104,11 +104,6 @@ struct MemberSet {
 // Sets are written once and shared.
 using MemberSetPtr = std::shared_ptr<const MemberSet>;
 
-// Not null, and not the list of the first format.
-inline bool is_member_set(const MemberSetPtr& set) {
-  return set != nullptr && set->format >= kFormatOfSets;
-}
-
 // Returns the member's name if it is unique. Returns an empty string otherwise, or if the node is
 // not a member.
 std::string name_of(const MemberSet& set, base::NodeId node);

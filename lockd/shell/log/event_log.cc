@@ -219,13 +219,6 @@ void write_one(Log& log, const CopiesGivenUp& event) {
   group.erase(group.find_last_not_of('\0') + 1);
   const std::string by =
       event.by ? owner_of(*event.by) + ", pid " + std::to_string(event.by->pid) : "unknown";
-  if (event.cause == UpdateCopies::Cause::old_library) {
-    return log.repeated(LogLevel::warning, "a group's confirmed writes are no longer protected",
-                        {{"group", group},
-                         {"cause", "a member with a state uses an old library"},
-                         {"member", by},
-                         {"advice", "restart its program with the current library"}});
-  }
   const bool was_removed = event.cause == UpdateCopies::Cause::node_removed;
   log.repeated(LogLevel::warning, "giving up absent copies of a group",
                {{"group", group},
