@@ -4,13 +4,6 @@
 
 namespace base::fixed_phrase {
 
-// Begins the refusal of a membership change by a node without a majority. An older lockctl keeps
-// waiting when it sees this prefix.
-inline constexpr const char* kNoMajority = "no majority here";
-
-// Begins a witness's refusal of a client. An older lockd-restart searches for it.
-inline constexpr const char* kWitness = "this node is a witness";
-
 // Begins the refusal to resume a revoked session. At that point the daemon does not yet know
 // whether the client would understand a message of its own.
 inline constexpr const char* kRevoked = "the lock was revoked";

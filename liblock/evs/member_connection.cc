@@ -118,7 +118,7 @@ void Connection::advance() {
   } else if (!enter_query_ && machine_.open()) {
     machine_.tell(protocol::ProcessId{config_.pid});
     enter_query_ = *machine_.question(protocol::GroupEnter{
-        0, config_.group, config_.pid, config_.name, config_.role, true, config_.copy});
+        0, config_.group, config_.pid, config_.name, config_.role, config_.copy});
   }
 }
 

@@ -14,7 +14,7 @@ using base::ByteReader;
 using base::Bytes;
 
 // The first byte of a frame's content. Responses have 64 to 127 and 192 to 255, and requests
-// have the rest.
+// have the rest. The types 42, 57 and 156 are retired, and must not be used again.
 // clang-format off
 template <typename Message> constexpr std::uint8_t kType = 0;
 template <> constexpr std::uint8_t kType<Hello> = 1;
@@ -57,7 +57,6 @@ template <> constexpr std::uint8_t kType<LastCallQuery> = 35;
 template <> constexpr std::uint8_t kType<ClusterQuery> = 36;
 template <> constexpr std::uint8_t kType<ChangeMember> = 37;
 template <> constexpr std::uint8_t kType<MetersQuery> = 40;
-template <> constexpr std::uint8_t kType<UnderRights> = 42;
 template <> constexpr std::uint8_t kType<RulesQuery> = 46;
 template <> constexpr std::uint8_t kType<EvsEnter> = 47;
 template <> constexpr std::uint8_t kType<EvsExit> = 48;
@@ -69,7 +68,7 @@ template <> constexpr std::uint8_t kType<KeysQuery> = 53;
 template <> constexpr std::uint8_t kType<NamesQuery> = 54;
 template <> constexpr std::uint8_t kType<NameMember> = 55;
 template <> constexpr std::uint8_t kType<EvsPosted> = 56;
-template <> constexpr std::uint8_t kType<Capabilities> = 57;
+template <> constexpr std::uint8_t kType<Capabilities> = 134;
 template <> constexpr std::uint8_t kType<ConfirmHold> = 58;
 template <> constexpr std::uint8_t kType<HealthQuery> = 59;
 template <> constexpr std::uint8_t kType<ChangeBan> = 60;
@@ -159,7 +158,7 @@ template <> constexpr std::uint8_t kType<RetainedLocksQuery> = 147;
 template <> constexpr std::uint8_t kType<Recover> = 148;
 template <> constexpr std::uint8_t kType<ConfirmFencing> = 149;
 template <> constexpr std::uint8_t kType<RangesQuery> = 150;
-template <> constexpr std::uint8_t kType<GroupEnter> = 156;
+template <> constexpr std::uint8_t kType<GroupEnter> = 169;
 template <> constexpr std::uint8_t kType<GroupSend> = 157;
 template <> constexpr std::uint8_t kType<RestoreSettings> = 160;
 template <> constexpr std::uint8_t kType<WaitTimesQuery> = 161;
@@ -197,7 +196,6 @@ template <> constexpr std::uint8_t kGrownType<Acquire> = 43;
 template <> constexpr std::uint8_t kGrownType<Show> = 44;
 template <> constexpr std::uint8_t kGrownType<ChangeMember> = 45;
 template <> constexpr std::uint8_t kGrownType<ShowPage> = 104;
-template <> constexpr std::uint8_t kGrownType<Capabilities> = 134;
 template <> constexpr std::uint8_t kGrownType<AcquireAll> = 151;
 template <> constexpr std::uint8_t kGrownType<Convert> = 152;
 template <> constexpr std::uint8_t kGrownType<Close> = 153;
@@ -208,7 +206,6 @@ template <> constexpr std::uint8_t kGrownType<EvsProcessesQuery> = 159;
 template <> constexpr std::uint8_t kGrownType<SetRetention> = 166;
 template <> constexpr std::uint8_t kGrownType<RetentionQuery> = 167;
 template <> constexpr std::uint8_t kGrownType<RestoreSettings> = 168;
-template <> constexpr std::uint8_t kGrownType<GroupEnter> = 169;
 template <> constexpr std::uint8_t kGrownType<HttpPoll> = 176;
 template <> constexpr std::uint8_t kGrownType<Blocks> = 195;
 template <> constexpr std::uint8_t kGrownType<ListPage> = 196;
@@ -333,8 +330,11 @@ base::Result<Messages, DecodeError> decode_content(Bytes content, std::size_t co
     if constexpr (requires { message.detailed; }) message.detailed = grown;
     in("", message);
     if (!in.finish()) return base::error(DecodeError::malformed);
-    // From client protocol 11 on, a grown message must have what it has grown by.
-    if constexpr (kGrownType<Message> >= kGrownType<Capabilities> ||
+    if constexpr (std::is_same_v<Message, Capabilities>) {
+      if (!message.knows_leases) return base::error(DecodeError::malformed);
+    }
+    // These longer forms must use their further fields.
+    if constexpr (kGrownType<Message> >= kGrownType<AcquireAll> ||
                   std::is_same_v<Message, Acquire>) {
       if (message.grown() != grown) return base::error(DecodeError::malformed);
     }

@@ -24,12 +24,7 @@ struct GroupEnter {
   std::uint32_t pid = 0;
   std::string name;
   base::MemberRole role = base::MemberRole::stateless;
-
-  // The remaining field is sent, and the member understands copy_messages.h.
-  bool detailed = false;
-  base::CopyId copy{};
-
-  bool grown() const { return detailed; }
+  base::CopyId copy{};  // Its number is 0 only for a member without a state.
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);
@@ -37,7 +32,7 @@ struct GroupEnter {
     io("pid", v.pid);
     io.text("name", v.name, kProcessNameBytesMax);
     io.word("role", v.role, base::MemberRole::stateless, base::MemberRole::rejoiner);
-    if (io.grown()) io("copy", v.copy);
+    io("copy", v.copy);
   }
 
   friend bool operator==(const GroupEnter&, const GroupEnter&) = default;
@@ -98,7 +93,7 @@ struct GroupView {
   std::uint64_t own_number = 0;    // It is set only in the member's first view.
   std::vector<GroupPeer> members;  // They are sorted by id.
 
-  // Every member with a state has a copy id. Only a member with GroupEnter::detailed learns this.
+  // Every member with a state has a copy id.
   bool uses_grants = false;
 
   bool grown() const { return uses_grants; }

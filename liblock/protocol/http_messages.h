@@ -67,9 +67,6 @@ struct HttpOperation {
   bool takes_lock() const { return kind == Kind::lock || kind == Kind::campaign; }
   bool starts_request() const { return takes_lock() || kind == Kind::arrive; }
 
-  // Whether the operation needs feature::http_barriers.
-  bool is_of_format_13() const { return kind > Kind::release; }
-
   static void fields(auto& io, auto& v) {
     io.word("kind", v.kind, Kind::lock, Kind::withdraw);
     io("lock", v.lock);

@@ -138,38 +138,19 @@ struct Close {
   friend bool operator==(const Close&, const Close&) = default;
 };
 
-// What libraries before version 0.4.0 send behind a Welcome to ask for cached locks. They release
-// a cached lock too early when their connection breaks, so the daemon caches nothing for them.
-struct UnderRights {
-  RequestId last{};  // The last request that this client has made: later ones are no repetitions.
-  bool borrows = false;  // It can use what it is lent.
-
-  static void fields(auto& io, auto& v) {
-    io("last", v.last);
-    io("borrows", v.borrows);
-  }
-
-  friend bool operator==(const UnderRights&, const UnderRights&) = default;
-};
-
 // A session sends this after each Welcome, before any request. The client follows safety rules 13
 // and 67. The daemon answers with Margin.
 struct Capabilities {
   RequestId last{};      // The last request that this client has made. Later ones are not retries.
   bool caches = false;   // The client accepts cached locks.
   bool borrows = false;  // The client can use locks that are lent to it.
-
-  // The remaining field is sent, and the client understands lease_messages.h.
-  bool knows_leases = false;
+  bool knows_leases = true;  // The message is malformed without it.
   WantedLease lease{};
-
-  bool grown() const { return knows_leases; }
 
   static void fields(auto& io, auto& v) {
     io("last", v.last);
     io("caches", v.caches);
     io("borrows", v.borrows);
-    if (!io.grown()) return;
     io("knows_leases", v.knows_leases);
     io("lease", v.lease);
   }
@@ -193,7 +174,7 @@ using RequestVariant = std::variant<
     AcquireAll, Convert, DropOrphans, JoinLockspace, LeaveLockspace, DeadlockQuery, LockspacesQuery,
     Watch, BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
     BarrierCancel, BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
-    ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter, EvsExit, EvsFollow,
+    ClusterQuery, ChangeMember, MetersQuery, RulesQuery, EvsEnter, EvsExit, EvsFollow,
     EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery, NameMember, EvsPosted,
     Capabilities, ConfirmHold, HealthQuery, ChangeBan, BansQuery, AdminCall, CorosyncCall, KeepLock,
     ActFor, ProcessId, SetPermissions, RaiseTokens, OutsidersQuery, Revoke, LocksLost, LeasesQuery,

@@ -72,13 +72,6 @@ struct Acquire {
   bool recovers() const { return recovery || adopts.has_value(); }
   bool grown() const { return slots != 0 || !range.whole() || recovers(); }
 
-  // The feature that the daemon and the cluster need for this request. Null if they need none.
-  const base::Feature* feature() const {
-    if (recovers()) return &base::feature::retention;
-    if (!range.whole()) return &base::feature::ranges;
-    return slots != 0 ? &base::feature::semaphores : nullptr;
-  }
-
   // Whether the request may be granted from a cache, without the other nodes [safety rule 64].
   bool plain() const {
     return (flags & ~base::lock_flag::no_queue) == 0 && mode != Mode::nl && !grown();
@@ -129,7 +122,6 @@ struct AcquireAll {
   bool grown() const {
     return std::ranges::any_of(parts, [](const AcquirePart& part) { return !part.range.whole(); });
   }
-  const base::Feature* feature() const { return grown() ? &base::feature::ranges : nullptr; }
 
   static void fields(auto& io, auto& v) {
     io("flags", v.flags);
@@ -155,7 +147,6 @@ struct Convert {
   std::optional<base::Range> range{};  // Without it, the lock keeps its range.
 
   bool grown() const { return range.has_value(); }
-  const base::Feature* feature() const { return grown() ? &base::feature::ranges : nullptr; }
 
   static void fields(auto& io, auto& v) {
     io("lock", v.lock);
@@ -209,9 +200,6 @@ struct KeepLock {
   // This time ends the holds that the same process has set on the lock.
   static constexpr std::uint32_t kEnd = 0xffffffff;
 
-  const base::Feature* feature() const {
-    return milliseconds == kEnd ? &base::feature::own_hold_ends : &base::feature::minimum_holds;
-  }
   bool has_valid_time() const { return milliseconds > 0 && milliseconds <= kMillisecondsMax; }
 
   static void fields(auto& io, auto& v) {
@@ -285,8 +273,6 @@ struct SetPermissions {
   std::uint16_t permissions = 0;
   std::string lockspace;
 
-  static const base::Feature* feature() { return &base::feature::lockspace_permissions; }
-
   static void fields(auto& io, auto& v) {
     io("permissions", v.permissions);
     io.name("lockspace", v.lockspace, kLockspaceBytesMax);
@@ -303,8 +289,6 @@ struct Revoke {
   RequestId lock{};
   base::Token token{};
   bool force = false;
-
-  static const base::Feature* feature() { return &base::feature::revocation; }
 
   static void fields(auto& io, auto& v) {
     io("holder", v.holder);
@@ -329,8 +313,6 @@ struct Recover {
   base::SessionId failure{};
   Step step{};
 
-  static const base::Feature* feature() { return &base::feature::retention; }
-
   static void fields(auto& io, auto& v) {
     io.name("lockspace", v.lockspace, kLockspaceBytesMax);
     io("failure", v.failure);
@@ -346,11 +328,6 @@ struct ConfirmFencing {
   base::NodeId node{};  // It is ignored if an agent is named.
   std::string agent{};  // It has the form NAME or NAME/INSTANCE.
   std::uint64_t ticket = 0;
-
-  const base::Feature* feature() const {
-    const bool names_instance = agent.contains(base::kInstanceSeparator);
-    return names_instance ? &base::feature::instance_fencing : &base::feature::retention;
-  }
 
   static void fields(auto& io, auto& v) {
     io("node", v.node);

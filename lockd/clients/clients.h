@@ -128,9 +128,6 @@ class Clients {
   bool may_use_witness(const Peer& peer, const liblock::protocol::Hello& hello) const;
   void on(Instant now, ConnectionId id, const liblock::protocol::Keepalive& keepalive);
   void on(Instant now, ConnectionId id, const liblock::protocol::Close& close);
-  void on(Instant now, ConnectionId id, const liblock::protocol::UnderRights&) {
-    connections_.refuse_old_library(now, id);
-  }
   void on(Instant now, ConnectionId id, const liblock::protocol::Capabilities& capabilities);
   void on(Instant now, ConnectionId id, const liblock::protocol::LocksLost& lost);
   void on(Instant now, ConnectionId id, const liblock::protocol::StatusQuery& query);

@@ -89,7 +89,6 @@ void Ballast::connect(Duration now, Program& program, Machine& machine) {
   protocol::GroupEnter enter;
   std::ranges::copy(base::bytes_of(kBallast), enter.group.bytes.begin());
   enter.pid = static_cast<std::uint32_t>(program.number);
-  enter.detailed = true;
   base::Buffer bytes;
   protocol::encode(hello, bytes);
   protocol::encode(enter, bytes);

@@ -78,7 +78,6 @@ std::vector<Request> requests() {
       DeadlockQuery{10, 2},
       LastCallQuery{10, SessionId{7}},
       MetersQuery{10},
-      UnderRights{RequestId{9}},
       Capabilities{RequestId{9}, true, true},
       Capabilities{RequestId{9}, true, true, true, {Duration{7}, true}},
       Revoke{RequestId{8}, RequestId{5}, kStamp, SessionId{6}, RequestId{7}, Token{99}, true},
@@ -156,7 +155,7 @@ std::vector<Request> requests() {
       EvsEnter{13, {}, 77, "p", "t", true},
       GroupEnter{13, GroupKey{counted<32>(4)}, 77, std::string(kProcessNameBytesMax, 'p'),
                  base::MemberRole::rejoiner},
-      GroupEnter{13, {}, 77, "p", base::MemberRole::joiner, true, {5, 6, true}},
+      GroupEnter{13, {}, 77, "p", base::MemberRole::joiner, {5, 6, true}},
       GrantClaim{{{5, NodeId{1}, 6}, 7, 8},
                  GrantClaim::Purpose::create,
                  {9, 10},
@@ -513,6 +512,20 @@ std::string hex(base::Bytes bytes) {
     text += "0123456789abcdef"[std::to_integer<unsigned>(b) & 15];
   }
   return text;
+}
+
+TEST_CASE("retired requests are unknown, and Capabilities and GroupEnter keep their types") {
+  for (const std::byte type : {std::byte{42}, std::byte{57}, std::byte{156}})
+    CHECK(decode_request(base::Bytes(&type, 1)).error() == DecodeError::unknown_type);
+  const auto content_of = [](const Request& request) {
+    base::Buffer frame;
+    encode(request, frame);
+    return base::Buffer(frame.begin() + kFrameHeaderBytes, frame.end());
+  };
+  CHECK(content_of(Capabilities{}).front() == std::byte{134});
+  CHECK(content_of(GroupEnter{}).front() == std::byte{169});
+  CHECK(decode_request(content_of(Capabilities{.knows_leases = false})).error() ==
+        DecodeError::malformed);
 }
 
 }  // namespace

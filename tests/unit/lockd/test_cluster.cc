@@ -23,7 +23,7 @@ protocol::Capabilities capabilities_of(const Library& library, base::RequestId l
 protocol::GroupEnter group_enter(const base::GroupKey& group, std::uint32_t pid,
                                  const std::string& name, base::MemberRole role,
                                  const base::CopyId& copy) {
-  return {1, group, pid, name, role, true, copy};
+  return {1, group, pid, name, role, copy};
 }
 
 // ---- Client ----
