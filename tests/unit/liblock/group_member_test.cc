@@ -366,7 +366,7 @@ TEST_CASE_FIXTURE(GrantingGroup,
   enter(a, nullptr, false);
   run(kTimeout);
   form_ring({&a}, true);
-  a.send("y");
+  REQUIRE(a.member.send(base::bytes_of("y"), false));
   a.member.handle(now(), Message{{}, true, false, false, false, {}});
   run();
   CHECK(a.all<Message>().at(0).transitional);
