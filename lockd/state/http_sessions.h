@@ -14,8 +14,6 @@
 
 namespace lockd {
 
-constexpr Status kHttpUnsupported = Status::no_such_lock;
-
 // A request is kept until it has ended and is acknowledged. A lock ends when it leaves the table,
 // and an arrival at a barrier when it is released or withdrawn.
 struct HttpRequest {

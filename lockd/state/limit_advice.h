@@ -16,9 +16,6 @@ using base::Instant;
 class LimitAdvice {
  public:
   std::string on_locks(Instant now, const State& table);
-  std::string on_locks(Instant now, const State& table, const Session&) {
-    return on_locks(now, table);
-  }
   std::string on_barriers(Instant now, const State& table);
   static std::string on_lockspaces(const State& table);
 

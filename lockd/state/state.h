@@ -267,8 +267,6 @@ class State final : private StateCore {
 
   bool is_present(base::NodeId node) const { return boots_.is_present(node); }
 
-  std::size_t locks_per_session() const { return limits_.locks.locks; }
-
   // The last that were found here, newest last: for people. Not part of the state: who has loaded a
   // snapshot knows those that came after.
   const std::deque<SeenDeadlock>& deadlocks() const { return deadlocks_; }

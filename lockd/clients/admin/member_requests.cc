@@ -273,7 +273,7 @@ protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, 
   const MembersStatus members = replica_.members();
   if (members.in_force) answer.version = members.in_force->version;
   const State* table = replica_.table();
-  if (!members.in_epoch || table == nullptr || table->membership() == nullptr) {
+  if (!members.in_epoch || table == nullptr) {
     const ReplicaStatus status = replica_.status(now);
     if (status.removed && wish.kind == Kind::remove && wish.node == self_.node) {
       return say(ChangeOutcome::done, "this node is not a member");

@@ -32,7 +32,7 @@ std::string key_of(const dlm::ResourceName& name) {
 
 // Whether an entry dates from before the fencing tokens were raised [safety rule 80].
 bool is_below_floor(const State& table, const dlm::LockView& entry) {
-  return table.membership() != nullptr && !MUTANT("cache_ignores_token_floor") &&
+  return !MUTANT("cache_ignores_token_floor") &&
          base::value(entry.token) <= table.membership()->in_force->settings.token_floor;
 }
 

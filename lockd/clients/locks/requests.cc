@@ -437,13 +437,11 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
   switch (status) {
     case Status::too_many_locks: {
       const State& table = *replica_.table();
-      const Session* session = table.find(slot.id);
-      if (session == nullptr) return {};
+      if (table.find(slot.id) == nullptr) return {};
       if (std::holds_alternative<KeepLock>(asked))
         return "this user has too many locks or minimum holds; use fewer names, or shorter holds";
-      return std::holds_alternative<JoinLockspace>(asked)
-                 ? LimitAdvice::on_lockspaces(table)
-                 : limit_advice_.on_locks(now, table, *session);
+      return std::holds_alternative<JoinLockspace>(asked) ? LimitAdvice::on_lockspaces(table)
+                                                          : limit_advice_.on_locks(now, table);
     }
     case Status::too_many_requests:
       return "too many requests are unacknowledged; wait for replies to earlier ones";

@@ -441,7 +441,7 @@ protocol::Status Queries::answer(Instant now, const protocol::StatusQuery& query
   }
   add(answer.counters, replica_.statistics());
   answer.counters.push_back({"snapshot_bytes_loaded", status.bytes_loaded});
-  if (table != nullptr && table->membership() != nullptr) {
+  if (table != nullptr) {
     answer.counters.push_back(
         {protocol::kFormatCounter, std::uint64_t{table->membership()->in_force->format}});
   }
