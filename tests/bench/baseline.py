@@ -6,28 +6,28 @@ import sys
 import tempfile
 from pathlib import Path
 
+from harness import LAST_RELEASE
 from local_cluster.programs import ROOT, Version, call
 from local_cluster.waiting import check
 
-COMMITS = ("7cd6cbb", "c52185b", "734578d")
 LIBRARY = "liblock.so.*"
 
 
 def commit_or_folder(text: str) -> str:
-    if text not in COMMITS and not (Path(text, "lockd").is_file() and any(Path(text).glob(LIBRARY))):
-        raise argparse.ArgumentTypeError(f"{text} is not {', '.join(COMMITS)} or a folder with lockd and {LIBRARY}")
+    if text != LAST_RELEASE and not (Path(text, "lockd").is_file() and any(Path(text).glob(LIBRARY))):
+        raise argparse.ArgumentTypeError(f"{text} is not {LAST_RELEASE} or a folder with lockd and {LIBRARY}")
     return text
 
 
 def add_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--release", type=commit_or_folder, metavar="COMMIT|FOLDER",
-                        help=f"compare with the daemon and the library of a release: {' or '.join(COMMITS)}, which is compiled "
+                        help=f"compare with the daemon and the library of a release: {LAST_RELEASE}, which is compiled "
                              "once, or a folder with its optimised programs")
 
 
 def provide(release: str, build: str) -> Version:
     """It does not use the releases that the tests compile, because those are not optimised."""
-    folder = (Path(build, "optimised-releases", release) if release in COMMITS else Path(release)).resolve()
+    folder = (Path(build, "optimised-releases", release) if release == LAST_RELEASE else Path(release)).resolve()
     if not folder.exists():
         print(f"Compiling {release}. This takes some minutes, but only once.", flush=True)
         folder.parent.mkdir(parents=True, exist_ok=True)

@@ -121,10 +121,11 @@ if(RINGLOCK_SANITIZE)
   set(chaos_load --greedy-locks 1000)  # A sanitized daemon is too slow for the full load.
 endif()
 ringlock_script_test(chaos tests/cluster/chaos --seconds 30 ${chaos_load})
+ringlock_script_test(chaos_beside_release tests/cluster/chaos --seconds 30 --seed 2 --released-nodes 2 ${chaos_load})
 ringlock_script_test(demo_partition tools/drill/partition.py --seconds 23
   --script ${PROJECT_SOURCE_DIR}/tools/drill/partition.script --report ${CMAKE_CURRENT_BINARY_DIR}/partition-report)
-set_tests_properties(chaos demo_partition PROPERTIES RUN_SERIAL TRUE)
-set_tests_properties(chaos PROPERTIES FIXTURES_REQUIRED released)
+set_tests_properties(chaos chaos_beside_release demo_partition PROPERTIES RUN_SERIAL TRUE)
+set_tests_properties(chaos chaos_beside_release PROPERTIES FIXTURES_REQUIRED released)
 ringlock_script_test(demo tools/demos/demo.py)
 ringlock_script_test(demo_recovery tools/demos/demo_recovery.py)
 

@@ -11,7 +11,6 @@ from promise_contests import OUTSIDE, PromiseCluster
 
 pytestmark = pytest.mark.timed
 
-LAST_RELEASE = "c52185b"
 LONG = {"lease_ms": 8000, "margin_ms": 800}
 
 
@@ -46,7 +45,7 @@ def await_orphan(cluster, name):
 @pytest.mark.parametrize("absence, old", [(restarted, False), (paused, False), (restarted, True)])
 def test_a_missed_grant_has_its_flags(start_cluster, absence, old):
     """With `old`, the program and one node are of the last release, so the cluster has the old format."""
-    release = h.released(LAST_RELEASE, "libdlm.so.3.0", "liblock.so.0") if old else None
+    release = h.released(h.LAST_RELEASE, "libdlm.so.3.0", "liblock.so.0") if old else None
     cluster = start_cluster(kind=PromiseCluster, versions={3: release} if old else {}, **LONG)
     with libdlm(cluster, 1, libraries=old and release.folder) as late, libdlm(cluster, 1) as demoted, \
             libdlm(cluster, 2) as holder, libdlm(cluster, 2) as writer:

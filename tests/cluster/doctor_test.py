@@ -17,7 +17,6 @@ from doctor_site import DoctorSite, cluster_doctor
 from libdlm_shell import libdlm
 
 SOURCES = Path(h.ROOT, "tools/lockctl/doctor")
-LAST_RELEASE = "c52185b"
 
 # The advice may mention these without a test of their own, because it offers none of them as a cure.
 NOT_CURES = {"lockctl ready", "lockctl why", "lockctl failures", "lockd --check-config", "lockctl run", "lockctl lock",
@@ -246,14 +245,14 @@ def test_the_secrets_of_the_web_server_must_be_closed_to_the_users_of_locks(name
 
 
 def test_a_held_format_is_intended_and_a_later_downgrade_is_named(start_cluster):
-    cluster, old = start_cluster(0), h.released(LAST_RELEASE)
+    cluster, old = start_cluster(0), h.released(h.LAST_RELEASE)
     cluster.versions = {3: old}
     cluster.found([1, 2, 3])
     doctor = cluster_doctor(cluster)
-    assert doctor.unchecked() == {3: "old_version"} == cluster_doctor(cluster, 3).unchecked()
+    assert doctor.unchecked() == {} == cluster_doctor(cluster, 3).unchecked()
     assert "versions" in diagnosis(cluster, 1)[1]
     cluster.answer(1, "format", "hold")
-    h.wait_until(lambda: not diagnosis(cluster, 1)[1] and doctor.says("held at format 11"), "only a hint remains")
+    h.wait_until(lambda: not diagnosis(cluster, 1)[1] and doctor.says("held at format 13"), "only a hint remains")
 
     def install(version):
         cluster.stop(3)
@@ -263,10 +262,10 @@ def test_a_held_format_is_intended_and_a_later_downgrade_is_named(start_cluster)
     install(h.TODAY)
     cluster.await_service([3])
     doctor.cure("confirm_format")
-    h.wait_until(lambda: all("format 13" in cluster.lockctl(node, "members").stdout for node in (1, 3)), "the format rises")
+    h.wait_until(lambda: all("format 14" in cluster.lockctl(node, "members").stdout for node in (1, 3)), "the format rises")
     install(old)
     for asked in (doctor, cluster_doctor(cluster, 3)):
-        h.wait_until(lambda one=asked: one.says("node 3", "downgraded: version 0.9.0"), "the cause is named")
+        h.wait_until(lambda one=asked: one.says("node 3", "downgraded: version 0.11.0"), "the cause is named")
     assert doctor.unchecked() == {3: "absent"}
     install(h.TODAY)
     h.wait_until(lambda: not diagnosis(cluster, 1)[1], "the node is back")

@@ -564,17 +564,6 @@ void transitional_is_marked() {
   EXPECT(marked > 0);
 }
 
-void an_old_daemon_has_no_members() {
-  const Failure refused = failure_of([] { const Log log({.rejoin = true}); });
-  EXPECT(refused.code == errc::version && refused.says("upgrade"));
-  Instance a({.answer_timeout = 500ms});
-  AWAIT(a.view.self);
-  const Failure second = failure_of([] { const Instance b; });
-  EXPECT(second.code == errc::in_use && second.says("same process id"));
-  fault("pause 1");
-  AWAIT(a.end.code == errc::daemon_gone);
-}
-
 #define CASE(name) std::pair(std::string_view(#name), &(name))
 constexpr std::array kCases{
     CASE(messages_name_their_senders),
@@ -596,7 +585,6 @@ constexpr std::array kCases{
     CASE(an_agent_moves),
     CASE(instances_can_share_a_pid),
     CASE(transitional_is_marked),
-    CASE(an_old_daemon_has_no_members),
 };
 
 }  // namespace

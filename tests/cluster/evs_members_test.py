@@ -16,9 +16,8 @@ from agent_site import AgentSite
 pytestmark = pytest.mark.timed
 
 CASES = re.findall(r"CASE\((\w+)\),", pathlib.Path(__file__).with_name("evs_members.cc").read_text(encoding="utf-8"))
-OLD_DAEMON = "an_old_daemon_has_no_members"
 AGENT = "an_agent_moves"
-assert {OLD_DAEMON, AGENT} < set(CASES)
+assert AGENT in CASES
 
 
 def run_case(cluster: h.Cluster, case: str, *sockets: str) -> None:
@@ -46,7 +45,7 @@ def two_nodes() -> Iterator[h.Cluster]:
         yield cluster
 
 
-@pytest.mark.parametrize("case", [case for case in CASES if case not in (OLD_DAEMON, AGENT)])
+@pytest.mark.parametrize("case", [case for case in CASES if case != AGENT])
 def test_on_nodes(pair: h.Cluster, case: str) -> None:
     pair.check_well()
     run_case(pair, case)
@@ -57,12 +56,12 @@ def test_the_example_in_the_c_header_works(pair: h.Cluster) -> None:
     assert re.fullmatch(r"1:[0-9a-f]{16}/\d+: hello\n", h.call(example, env={**os.environ, "LOCKD_SOCKET": pair.socket(1)}))
 
 
-def test_an_old_daemon_refuses_members_but_marks_and_hangs_are_reported() -> None:
+def test_members_work_with_the_daemon_of_the_last_release() -> None:
     cluster = h.Cluster(2)
-    cluster.versions = dict.fromkeys((1, 2), h.released("c52185b"))
+    cluster.versions = dict.fromkeys((1, 2), h.released(h.LAST_RELEASE))
     with cluster:
-        run_case(cluster, "transitional_is_marked")
-        run_case(cluster, OLD_DAEMON)
+        for case in "messages_name_their_senders", "transitional_is_marked":
+            run_case(cluster, case)
 
 
 def test_members_learn_that_their_agent_has_moved() -> None:

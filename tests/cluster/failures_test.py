@@ -12,8 +12,7 @@ import pytest
 import browser
 import harness as h
 from agent_site import NAME as AGENT
-from lease_jobs import (BUSY, CONFIG, LAST_RELEASE, LONGEST, LOST, PERMISSION, UNAVAILABLE, USAGE, Job, LeaseSite, fails,
-                        found_with_old_nodes)
+from lease_jobs import BUSY, LONGEST, LOST, PERMISSION, UNAVAILABLE, USAGE, Job, LeaseSite, fails
 from lockctl_users import ScriptCluster, line, run, running, succeeds, waiters, waiting
 from web_server import Web
 
@@ -378,28 +377,12 @@ def test_a_nested_run_deadlocks_only_if_the_ranges_overlap(node: ScriptCluster, 
         assert "waiting for recovery" in outer.stderr.readline()
 
 
-# ---- Older versions ----
+# ---- The last release ----
 
-def test_an_old_daemon_and_an_old_cluster_refuse(start_cluster: StartCluster) -> None:
-    cluster = start_cluster(0)
-    found_with_old_nodes(cluster, [3])
-    for number, code in ((1, BUSY), (3, CONFIG)):
-        fails(cluster.lockctl(number, "lockspace", "retain", "a"), code, "update")
-        for words in (("failures", "ticket"), ("failures", "confirm", "1"), ("run", "a", "--range", "1:2", "true"),
-                      ("run", "a", "--recovery", "true")):
-            fails(cluster.lockctl(number, *words), CONFIG, "update")
-        for words in (("ls",), ("ls", "--lockspaces"), ("why", "a"), ("export",), ("watch", "-c", "1")):
-            succeeds(cluster.lockctl(number, *words))
-
-
-def test_a_released_lockctl_is_not_misled(node: ScriptCluster, start_job: StartJob) -> None:
-    old = (h.released(LAST_RELEASE).lockctl, "--socket", node.socket(1))
+def test_the_released_lockctl_shows_a_retained_lock(node: ScriptCluster, start_job: StartJob) -> None:
+    old = (h.released(h.LAST_RELEASE).lockctl, "--socket", node.socket(1))
     retain(node)
-    with h.Daemon([*old, "watch", "--type", "granted"], node.path("watch.log"), stdout=subprocess.PIPE, text=True) as watch:
-        assert next_event(watch) == ["resync"]
-        job = start_job(node.socket(1), "a", "--range", "1:2")
-        revoked(node, job)
-        assert [next_event(watch, "pid") for _ in range(2)] == [["granted", job.pid], ["granted", 0]]
-    assert "retained by failure" in succeeds(h.run(*old, "ls")) and "orphan" in succeeds(h.run(*old, "show", "a"))
+    revoked(node, start_job(node.socket(1), "a", "--range", "1:2"))
+    assert "retained" in succeeds(h.run(*old, "ls")) and "retained" in succeeds(h.run(*old, "show", "a"))
     fails(h.run(*old, "leader", "a"), 1)
-    fails(h.run(*old, "restore", exported(node)), CONFIG, "newer version")
+    succeeds(h.run(*old, "restore", exported(node)))

@@ -2,17 +2,15 @@
 
 import re
 import shutil
-import signal
 from pathlib import Path
 
 import pytest
 
 import harness as h
-from admin_site import CONFIG, REFUSED, fail, succeed
+from admin_site import REFUSED, fail, succeed
 
 NODES = 1, 2, 3
-FORMATS = {"08ab684": 1, "7cd6cbb": 5, "c52185b": 11}
-NEWEST = 13
+OLDEST, NEWEST = 13, 14
 
 
 def at(site, node):
@@ -23,10 +21,10 @@ def hold_file(site, node):
     return Path(site.state(node), "format-hold")
 
 
-def found(site, commit="c52185b"):
-    old = h.released(commit)
+def found(site):
+    old = h.released(h.LAST_RELEASE)
     site.versions.update(dict.fromkeys(NODES, old))
-    site.found(NODES, fresh=commit != "08ab684")
+    site.found(NODES)
     return old
 
 
@@ -49,30 +47,22 @@ def await_newest(site):
 
 
 @pytest.mark.timed
-@pytest.mark.parametrize("commit", FORMATS)
-def test_all_nodes_go_forward_and_back_and_forward(site, commit):
-    old = found(site, commit)
+def test_all_nodes_go_forward_and_back_and_forward(site):
+    old = found(site)
     hold_file(site, 2).touch()
     install(site, h.TODAY, *NODES)
     token = site.token(1)
-    assert [format_at(site, node) for node in NODES] == [FORMATS[commit]] * 3
-    assert [site.status(node)["update"]["held"] for node in NODES] == [False, True, False]
-    pending = site.status(1)["update"]["pending"]
-    assert {one["needs_format"] for one in pending} == set(range(FORMATS[commit] + 1, NEWEST + 1))
-    assert re.search(r"lockctl format confirm.*\nfix .*\nfeature ", site.lockctl(2, "status").stdout, re.S)
+    assert [format_at(site, node) for node in NODES] == [OLDEST] * 3
+    assert site.status(2)["update"]["held"]
+    assert "lockctl format confirm" in site.lockctl(2, "status").stdout
 
     install(site, old, *NODES)
     assert site.token(1) > token
     install(site, h.TODAY, *NODES)
     with h.holder(site, 3, "held"):
-        if commit == "c52185b":
-            assert succeed("format", "confirm", *at(site, 1))["format"] == NEWEST
-            assert not hold_file(site, 2).exists()
-            assert not succeed("format", "confirm", *at(site, 3))["changed"]
-        else:
-            fail(CONFIG, "format-hold", "format", "confirm", *at(site, 1))
-            hold_file(site, 2).unlink()
-            site.daemons[2].send_signal(signal.SIGHUP)
+        assert succeed("format", "confirm", *at(site, 1))["format"] == NEWEST
+        assert not hold_file(site, 2).exists()
+        assert not succeed("format", "confirm", *at(site, 3))["changed"]
         await_newest(site)
     assert site.status(2)["update"] == {"held": False, "pending": []}
 
@@ -80,9 +70,8 @@ def test_all_nodes_go_forward_and_back_and_forward(site, commit):
 @pytest.mark.timed
 def test_a_hold_during_the_update_outlasts_an_absence_and_a_cold_start(site):
     old = found(site)
-    fail(REFUSED, "touch", "format", "hold", *at(site, 1))
     install(site, h.TODAY, 1, 2)
-    assert [node["held"] for node in succeed("format", "hold", *at(site, 2))["nodes"]] == [True, True, None]
+    assert [node["held"] for node in succeed("format", "hold", *at(site, 2))["nodes"]] == [True, True, True]
     assert not succeed("format", "hold", *at(site, 1))["changed"]
     fail(REFUSED, "update it first", "format", "confirm", *at(site, 1))
     install(site, h.TODAY, 3)
@@ -97,7 +86,7 @@ def test_a_hold_during_the_update_outlasts_an_absence_and_a_cold_start(site):
     site.kill(2, 3)
     site.start(*NODES)
     site.change(3, "set-sessions", "99")
-    assert succeed("format", *at(site, 3))["format"] == 11
+    assert succeed("format", *at(site, 3))["format"] == OLDEST
     site.kill(*NODES)
     site.versions.update(dict.fromkeys(NODES, old))
     site.start(*NODES)
@@ -105,14 +94,13 @@ def test_a_hold_during_the_update_outlasts_an_absence_and_a_cold_start(site):
 
 @pytest.mark.timed
 def test_the_update_from_the_last_release_and_back_loses_no_lock(site, start_job):
-    old = found(site, "734578d")
+    old = found(site)
     site.restart_with({"timing": {"lease_max_ms": 15_000, "lease_ms": 2000}})
     jobs = [start_job(site.socket(node), f"job{node}", version=version) for node, version in zip(NODES, (old, old, h.TODAY))]
     hold_file(site, 1).touch()
     for version in h.TODAY, old, h.TODAY:
         install(site, version, *NODES)
-        assert site.members(2)["format"] == 12
-    assert "survive an orderly restart" in site.lockctl(3, "status").stdout
+        assert site.members(2)["format"] == OLDEST
 
     confirmed = h.run(old.lockctl, *at(site, 2), "format", "confirm", env=old.environment)
     assert confirmed.returncode == 0 and "held" not in confirmed.stdout, confirmed
@@ -123,7 +111,7 @@ def test_the_update_from_the_last_release_and_back_loses_no_lock(site, start_job
 
 @pytest.mark.timed
 def test_a_hold_outlasts_the_only_node_that_had_it(site):
-    found(site, "734578d")
+    found(site)
     install(site, h.TODAY, 1)
     assert succeed("format", "hold", *at(site, 1))["held"]
     for node in 2, 3:
@@ -136,22 +124,9 @@ def test_a_hold_outlasts_the_only_node_that_had_it(site):
     site.kill(2, 3, 4)
     site.start(2, 3, 4)
     report = succeed("format", *at(site, 4))
-    assert report["format"] == 12 and all(node["held"] for node in report["nodes"])
+    assert report["format"] == OLDEST and all(node["held"] for node in report["nodes"])
     report = succeed("format", "confirm", *at(site, 4))
     assert report["format"] == NEWEST and not report["held"]
-
-
-def test_every_refusal_under_a_hold_names_the_confirmation(site):
-    found(site)
-    hold_file(site, 1).touch()
-    install(site, h.TODAY, *NODES)
-    with h.holder(site, 2, "held"):
-        for words in (("revoke", "held", "--dry-run"), ("run", "a", "--lease", "10m", "--", "true"), ("raise-tokens",),
-                      ("run", "a", "--range", "0:10", "--", "true"), ("lockspace", "retain", "volumes"), ("failures", "ticket"),
-                      ("lockspace", "chmod", "600", "default")):
-            ended = site.lockctl(3, *words)
-            assert ended.returncode != 0 and "lockctl format confirm" in ended.stderr, ended
-    assert re.search("limit .*format confirm", site.lockctl(3, "status").stdout)
 
 
 def test_a_node_whose_hold_comes_too_late_still_joins(site):
@@ -169,7 +144,7 @@ def test_a_node_whose_hold_comes_too_late_still_joins(site):
 def test_a_node_that_goes_back_too_late_does_not_stop_the_others(site):
     site.found(NODES)
     site.kill(*NODES)
-    site.versions[1] = h.released("c52185b")
+    site.versions[1] = h.released(h.LAST_RELEASE)
     for node in NODES:
         site.spawn(node)
     site.await_service([2, 3])

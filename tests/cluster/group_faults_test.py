@@ -241,36 +241,3 @@ def test_a_member_rejoins_after_its_agent_has_hung(start_cluster):
 
 
 # ---- Updates ----
-
-def test_members_that_entered_during_a_rolling_update_have_ids_after_it(start_cluster):
-    release, cluster = h.released("c52185b", "python"), start_cluster()
-    cluster.versions.update(dict.fromkeys((1, 2, 3), release))
-    cluster.found([1, 2, 3])
-
-    def update(node):
-        cluster.stop(node)
-        del cluster.versions[node]
-        cluster.start(node)
-
-    update(1)
-    update(2)
-    with Members(cluster) as members:
-        early = {}
-        for node, name, version in ((1, "x", release), (1, "y", h.TODAY), (2, "z", release)):
-            early[name] = members.plain(node, name, version=version)
-            assert early[name].receive() == (" ".join(early), name, "")
-        for node in (1, 3):
-            assert members.start(node, "too early").first(ringlock.LockError).code == VERSION_ERROR
-        update(3)
-        h.wait_until(lambda: all(cluster.answer(node, "members")["format"] >= 12 for node in cluster.nodes), "the format rises")
-        a, b = members.enter(3, "a", log=["initial"]), members.enter(1, "b")
-        ids = {peer.name: peer.id for peer in a.await_view("abxyz").members}
-        assert len(set(ids.values())) == 5 and all(one.number for one in ids.values())
-        for name, member in early.items():
-            member.send(name)
-            assert a.first(Message, data=name.encode()).sender == b.first(Message, data=name.encode()).sender == ids[name]
-        assert a.log == b.log == ["initial", "x", "y", "z"]
-        assert [early["z"].receive() for _ in range(5)] == [
-            ("a x y z", "a", ""), ("a b x y z", "b", ""), ("x", 1), ("y", 1), ("z", 2)]
-        early["x"].close()
-        assert [peer.id for peer in a.first(View, cause="ended").left] == [ids["x"]]

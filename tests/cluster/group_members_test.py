@@ -247,7 +247,7 @@ def test_an_ordinary_user_has_500_members_on_a_node(members, groups):
 
 # ---- Existing programs ----
 
-@pytest.mark.parametrize("commit", ["c52185b", None])
+@pytest.mark.parametrize("commit", [h.LAST_RELEASE, None])
 def test_a_plain_member_is_named_as_a_sender_and_sees_nothing_of_transfers(members, commit):
     version = h.released(commit, "python") if commit else h.TODAY
     plain = members.plain(2, "plain", version=version)

@@ -440,12 +440,12 @@ def test_lockd_restart_accepts_members_that_rejoin_once_another_node_has_their_s
 # ---- Released programs ----
 
 @pytest.mark.parametrize("founder", ["old", "new"])
-def test_members_of_the_last_release_share_a_group_and_grants_return_after_them(cluster, stores, founder):
-    versions = {"old": h.released("734578d", "python"), "new": h.TODAY}
+def test_members_of_the_last_release_share_a_group_with_current_ones(cluster, stores, founder):
+    versions = {"old": h.released(h.LAST_RELEASE, "python"), "new": h.TODAY}
     a, = stores.found(1, version=versions[founder])
     b = stores.enter(2, "b", version=versions["new" if founder == "old" else "old"])
     old, new = (a, b) if founder == "old" else (b, a)
-    stores.await_states(3, a="unprotected", b="unprotected")
+    stores.await_states(3, a="complete", b="complete")
     old.commit("old")
     restart(cluster, 2)
     b.first("disconnected")
@@ -460,9 +460,9 @@ def test_members_of_the_last_release_share_a_group_and_grants_return_after_them(
     assert str(new.process.pid) in refusal_of_newcomer(stores, 3)
 
 
-def test_a_group_gets_grants_as_soon_as_the_last_node_is_updated():
+def test_a_group_keeps_its_writes_when_the_format_rises():
     with h.Cluster() as cluster, Stores(cluster, "updated") as stores:
-        cluster.versions = dict.fromkeys((1, 2, 3), h.released("734578d"))
+        cluster.versions = dict.fromkeys((1, 2, 3), h.released(h.LAST_RELEASE))
         cluster.found((1, 2, 3))
         for node in (1, 2):
             cluster.stop(node)
@@ -473,14 +473,15 @@ def test_a_group_gets_grants_as_soon_as_the_last_node_is_updated():
         cluster.stop(3)
         del cluster.versions[3]
         cluster.start(3)
-        h.wait_until(lambda: cluster.answer(1, "members")["format"] >= 13, "the format has risen")
+        h.wait_until(lambda: cluster.answer(1, "members")["format"] == 14, "the format has risen")
         b.commit("second")
         stores.await_states(3, a="complete", b="complete")
         assert stores.common_log(a, b) == ["first", "second"]
 
 
 def test_a_program_of_the_last_release_gets_grants_from_the_current_library(cluster, stores):
-    options = {"version": h.released("734578d", "python"), "variables": {"RINGLOCK_LIBRARY": f"{h.BUILD}/liblock/liblock.so.0"}}
+    options = {"version": h.released(h.LAST_RELEASE, "python"),
+               "variables": {"RINGLOCK_LIBRARY": f"{h.BUILD}/liblock/liblock.so.0"}}
     a, = stores.found(1, **options)
     b = stores.enter(2, "b", **options)
     stores.await_states(3, a="complete", b="complete")

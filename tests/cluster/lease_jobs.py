@@ -11,7 +11,6 @@ from lockctl_users import is_running
 
 USAGE, UNAVAILABLE, BUSY, PERMISSION, CONFIG, LOST = 64, 69, 75, 77, 78, 79
 LONGEST = {"timing": {"lease_max_ms": 600_000}}
-LAST_RELEASE = "c52185b"
 
 
 class LeaseSite(AgentSite):
@@ -90,12 +89,11 @@ def fails(ended, code, *texts):
 
 
 def found_with_old_nodes(cluster, old_nodes):
-    """Starts nodes 1 to 3 of an empty cluster. The new ones allow long leases, and the others run the last release."""
+    """Starts nodes 1 to 3 of an empty cluster, which allow long leases. Those in `old_nodes` run the last release."""
     nodes = (1, 2, 3)
-    cluster.versions = dict.fromkeys(old_nodes, h.released(LAST_RELEASE))
+    cluster.versions = dict.fromkeys(old_nodes, h.released(h.LAST_RELEASE))
     for node in nodes:
         cluster.write(node, nodes)
-        if node not in old_nodes:
-            cluster.configure(node, LONGEST)
+        cluster.configure(node, LONGEST)
         cluster.init(node, "--fresh")
     cluster.start(*nodes)

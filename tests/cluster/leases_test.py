@@ -9,7 +9,7 @@ import pytest
 
 import harness as h
 from admin_site import succeed
-from lease_jobs import (BUSY, CONFIG, LAST_RELEASE, LONGEST, LOST, UNAVAILABLE, USAGE, LeaseSite, fails, found_with_old_nodes,
+from lease_jobs import (BUSY, CONFIG, LONGEST, LOST, UNAVAILABLE, USAGE, LeaseSite, fails, found_with_old_nodes,
                         holders, lease_of)
 from lockctl_users import ScriptCluster, run
 
@@ -247,20 +247,15 @@ def test_an_ordinary_user_cannot_block_restarts(start_cluster):
 
 # ---- Beside the last release ----
 
-def test_long_leases_begin_when_the_last_node_is_updated(start_cluster, start_job):
+def test_long_leases_work_beside_the_last_release_and_survive_the_update(start_cluster, start_job):
     cluster = start_cluster(0, {"timing": {"lease_ms": 10_000}})
     found_with_old_nodes(cluster, [3])
-    jobs = [start_job(cluster.socket(node), f"job{node}") for node in (1, 3)]
-    for node, text in ((1, "cluster format 12"), (3, "too old")):
-        fails(run(cluster, node, "a", "--lease", "11s", "--", "true"), CONFIG, text, "lease_max_ms")
-        assert allows(cluster, node, "10s") and allows(cluster, node, "2s")
-        assert not limit_notes(cluster, node, "findings")
-
+    jobs = [start_job(cluster.socket(1), "old", "--lease", "1m", version=h.released(h.LAST_RELEASE)),
+            start_job(cluster.socket(3), "new", "--lease", "1m")]
     cluster.stop(3)
     cluster.versions = {}
     cluster.start(3)
-    h.wait_until(lambda: allows(cluster, 3, "10m"), "the cluster has the new format")
-    jobs.append(start_job(cluster.socket(1), "old", version=h.released(LAST_RELEASE)))
-    assert [lease_of(cluster, 1, name) for name in ("job1", "old")] == [10, 10]
+    h.wait_until(lambda: cluster.answer(3, "members")["format"] == 14, "the cluster has the new format")
+    assert [lease_of(cluster, 1, job.name) for job in jobs] == [60, 60]
     for job in jobs:
         job.finish()

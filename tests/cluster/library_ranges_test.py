@@ -7,8 +7,8 @@ import pytest
 
 import harness as h
 from agent_site import LONG, AgentSite
-from lease_jobs import LAST_RELEASE, found_with_old_nodes, holders
-from library_shell import (DEADLOCK, INVALID, NO_ORDER, NOTIFY, PERSISTENT, PROGRAMS, VALUE, VERSION, WAIT_MS, refused,
+from lease_jobs import holders
+from library_shell import (DEADLOCK, INVALID, NO_ORDER, NOTIFY, PERSISTENT, PROGRAMS, VALUE, WAIT_MS, refused,
                            started_shells)
 
 
@@ -87,26 +87,10 @@ def test_a_waiting_request_keeps_its_range_through_a_cold_start(start_cluster, s
     assert holder("show file") == "5:15 0:5"
 
 
-def test_ranges_and_recovery_are_refused_until_all_nodes_are_updated(start_cluster, start_shell):
-    cluster = start_cluster()
-    found_with_old_nodes(cluster, [3])
-    for node, error, reason in ((3, VERSION, "does not support"), (1, INVALID, "cluster format 12")):
-        shell = start_shell(cluster.socket(node))
-        lock = shell.lock("file", "0:")
-        for command in ("lock x 0:1", "all x 0:1 x 1:2", f"convert {lock} 0:1", "confirm 1", "fenced 2 1"):
-            refused(shell(command), error, reason)
-        assert shell("show file") == "0:"
-        assert shell("abandon", lock) == "0"
-    assert cluster.stop(3) == 0
-    cluster.versions = {}
-    cluster.start(3)
-    h.wait_until(lambda: shell("lock file 0:1").isdigit(), "the cluster accepts ranges")
-
-
 def test_an_old_program_is_notified_of_a_range_with_either_library(start_cluster, start_shell):
     cluster = start_cluster(1)
     waiter = start_shell(cluster.socket(1))
-    for folder in (h.released(LAST_RELEASE, "liblock.so.0").folder, os.path.join(h.BUILD, "liblock")):
+    for folder in (h.released(h.LAST_RELEASE, "liblock.so.0").folder, os.path.join(h.BUILD, "liblock")):
         old = start_shell(cluster.socket(1), "/usr/bin/env", f"LD_LIBRARY_PATH={folder}", os.path.join(PROGRAMS, "many_locks"))
         assert old("take 1") == "1"
         assert f"{os.path.realpath(folder)}/liblock.so" in pathlib.Path(f"/proc/{old.pid}/maps").read_text(encoding="utf-8")

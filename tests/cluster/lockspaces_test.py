@@ -50,9 +50,10 @@ def test_libdlm_leaves_it_open_when_it_rejoins_after_a_cold_start(cluster):
 
 
 @pytest.mark.parametrize("remedy", [("chmod", "666"), ("leave",)])
-def test_lockctl_undoes_what_an_old_libdlm_did(cluster, remedy):
-    with libdlm(cluster, 1, libraries=h.released("c52185b", "libdlm.so.3.0", "liblock.so.0").folder) as program:
-        assert program("create", "default") and program("create", "default")
+def test_lockctl_opens_a_default_lockspace_that_was_closed(cluster, remedy):
+    with libdlm(cluster, 1) as program:
+        assert program("create", "default")
+    cluster.answer(1, "lockspace", "chmod", "600", "default")
     assert not user_can_lock(cluster)
     assert "lockctl lockspace chmod 666 default" in cluster.lockctl(1, "doctor").stdout
     assert cluster.answer(1, "lockspace", *remedy, "default")["changed"]
@@ -84,11 +85,3 @@ def test_a_mistake_changes_nothing(cluster):
     assert not cluster.answer(2, "lockspace", "leave", "volume")["changed"]
     assert cluster.answer(1, "ls", "--lockspaces") == before
     assert cluster.answer(1, "lockspace", "leave", "--force", "volume")["changed"] and joined(cluster) == []
-
-
-@pytest.mark.timed
-def test_chmod_asks_for_an_update_beside_the_last_release(start_cluster):
-    cluster = start_cluster(kind=PromiseCluster, versions={3: h.released("c52185b")}, lease_ms=8000, margin_ms=800)
-    for node, advice in [(1, "update lockd on all nodes"), (3, "install a newer version")]:
-        refused = cluster.lockctl(node, "lockspace", "chmod", "666", "default")
-        assert refused.returncode == 78 and advice in refused.stderr

@@ -42,12 +42,12 @@ class SlowCluster(PromiseCluster):
 
 
 def test_locks_outlive_a_long_load(start_cluster):
-    h.released("734578d", "liblock.so.0")
+    h.released(h.LAST_RELEASE, "liblock.so.0")
     cluster = start_cluster(kind=SlowCluster)
     command = [f"{h.BUILD}/tests/bench/held_locks", "hold", cluster.socket(1), str(LOCKS), "1"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as ballast:
         assert ballast.stdout.readline() == "held\n"
-        program, released = cluster.program(LOADER), cluster.program(LOADER, library="734578d")
+        program, released = cluster.program(LOADER), cluster.program(LOADER, library=h.LAST_RELEASE)
         kept = [Contest(cluster, holder, cluster.program(1), name) for holder, name in ((program, "new"), (released, "old"))]
         cached = Contest(cluster, program, cluster.program(2), "cached")
         for contest in kept:

@@ -11,12 +11,10 @@ import pytest
 
 import harness as h
 from agent_site import LONG
-from lease_jobs import found_with_old_nodes
 from library_shell import started_shells
 
 pytestmark = pytest.mark.timed
 
-OLD_LIMIT = 65_536
 LOCKS = int(os.environ.get("RINGLOCK_MANY_LOCKS", "66000"))
 LIBRARIES = (pytest.param("liblock", marks=pytest.mark.long), "libdlm")  # libdlm uses liblock.
 
@@ -140,15 +138,3 @@ def test_a_resume_repeats_more_notifications_than_a_connection_can_buffer(start_
     cluster.start(3)
     h.wait_until(lambda: int(holder("notified")) == count, "all notifications arrive")
     assert holder("lost") == "0"
-
-
-@pytest.mark.parametrize("node", (1, pytest.param(3, marks=pytest.mark.long)), ids=("old cluster", "old daemon"))
-def test_the_old_limit_applies_until_all_nodes_are_updated(start_cluster, start_shell, node):
-    cluster = start_cluster(0, {"timing": {"lease_ms": 20_000}})
-    found_with_old_nodes(cluster, [2, 3])
-    holder = start_shell(cluster.socket(node), "many_locks")
-    assert int(holder("take", OLD_LIMIT + 1)) == OLD_LIMIT
-    advice = holder("advice")
-    assert f"{OLD_LIMIT} locks" in advice and "update lockd on all nodes" in advice
-    assert holder("close") == "0"
-    await_locks(cluster, 0)

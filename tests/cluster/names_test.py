@@ -12,7 +12,7 @@ import pytest
 import browser
 import harness as h
 from agent_site import LONG, AgentSite
-from lease_jobs import LAST_RELEASE, Job, holders, started_jobs
+from lease_jobs import Job, holders, started_jobs
 from web_server import Web
 
 NAMES = {1: "alpha", 2: "beta", 3: "gamma"}
@@ -124,24 +124,6 @@ def test_the_live_page_has_names(named: AgentSite) -> None:
             page.run("for (const list of document.querySelectorAll('.happenings')) list.style.maxHeight = 'none'")
             page.picture(f"live-names-{width}")
             assert page.overlaps() == [] and page.errors() == []
-
-
-def test_the_last_release_supplies_the_names(start_cluster: Callable[..., h.Cluster]) -> None:
-    cluster = start_cluster(0, {"timing": {"lease_ms": LONG}})
-    cluster.versions = {1: h.released(LAST_RELEASE)}
-    cluster.found([1])
-    cluster.answer(1, "members", "set-name", "1", "alpha")
-    printed(cluster, 1, "run", "nightly", *HOLD, "--", "true")
-    hold, = rows(printed(cluster, 1, "show", "nightly"))
-    assert hold["NODE NAME"] == "alpha" and "ENDS IN" not in hold
-
-
-def test_a_mixed_cluster_says_why_it_refuses_a_minimum_hold(start_cluster: Callable[..., h.Cluster]) -> None:
-    cluster = start_cluster(0, {"timing": {"lease_ms": LONG}})
-    cluster.versions = {2: h.released("7cd6cbb")}
-    cluster.found([1, 2])
-    ended = cluster.lockctl(1, "run", "nightly", *HOLD, "--", "true")
-    assert ended.returncode == 64 and "minimum hold" in ended.stderr and "255 bytes" not in ended.stderr, ended
 
 
 @pytest.mark.timed

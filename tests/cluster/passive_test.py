@@ -88,13 +88,3 @@ def test_a_node_with_a_listener_stays_active(start_cluster, greeting):
         before = {node: passive_acknowledgements(cluster, node) for node in (1, 2)}
         h.wait_until(lambda: burst.run() and passive_acknowledgements(cluster, 2) > before[2], "node 2 is passive")
         assert passive_acknowledgements(cluster, 1) == before[1]
-
-
-def test_no_node_is_passive_beside_the_last_release():
-    with h.Cluster(settings={"timing": TIMING}) as cluster:
-        cluster.versions[2] = h.released("c52185b")
-        cluster.found((1, 2, 3), fresh=True)
-        burst = Burst(cluster, 3)
-        with burst.connection:
-            burst.run()
-        assert passive_acknowledgements(cluster, 1) == 0

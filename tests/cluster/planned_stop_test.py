@@ -92,7 +92,7 @@ def test_daemons_that_stop_in_turn_can_return_in_any_order(in_memory, start_clus
 def test_jobs_behind_an_agent_and_of_the_last_release_survive(in_memory, start_cluster, start_job):
     site = start_cluster(kind=LeaseSite)
     with site.agent():
-        jobs = [start_job(site.outside, "a", *LONG), start_job(site.socket(2), "b", *LONG, version=h.released("734578d"))]
+        jobs = [start_job(site.outside, "a", *LONG), start_job(site.socket(2), "b", *LONG, version=h.released(h.LAST_RELEASE))]
         restart_all(site)
         for job in jobs:
             h.wait_until(lambda: not holders(site, 1, job.name)[0]["orphaned"], "the job resumes its session")

@@ -317,11 +317,6 @@ def test_a_restore_and_a_ban_work_beside_the_last_release(start_cluster: Callabl
     cluster = start_cluster(0)
     found_with_old_nodes(cluster, [3])
     wanted, current = changed_since_export(cluster)
-    marked = wanted | {"retaining_lockspaces": [{"name": "data", "dead_writers": False, "repair": False}]}
-    for node, code, text, settings in ((1, REFUSED, "lockctl format confirm", marked), (3, CONFIG, "older version", marked),
-                                       (3, REFUSED, "already has the name", wanted)):
-        fail(code, text, "restore", export_file(cluster, settings), "--socket", cluster.socket(node))
-        assert cluster.answer(node, "export") == current
     cluster.answer(1, "restore", export_file(cluster, wanted))
     h.wait_until(lambda: cluster.answer(3, "export") == wanted, "the old node has the settings")
 

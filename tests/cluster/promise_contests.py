@@ -16,9 +16,8 @@ from ringlock_nodes import OUTSIDE, Outside
 
 NODES = (1, 2, 3)
 MS = 1_000_000
-OLD_COMMIT = "7cd6cbb"  # The last version that gave up a cached lock when the connection broke.
 TODAY = "today's library"
-USES_BEFORE = 6  # After so many uses in a row, each version that caches a lock has cached it.
+USES_BEFORE = 6  # After so many uses in a row, a lock is cached.
 
 
 def library_path(name):
@@ -80,19 +79,17 @@ class PromiseCluster(Site):
         program.release(grant)
         return grant.token < earlier
 
-    def warm_up(self, program, name, cached=True):
-        """Uses the lock until the next grant is a cached one, if the daemon caches for this program."""
+    def warm_up(self, program, name):
+        """Uses the lock until the next grant is a cached one."""
         for _ in range(USES_BEFORE):
             program.release(program.acquire(name))
-        if cached and program.library_name == TODAY:
-            wait_until(lambda: self.has_cached(program, name), "the daemon caches the lock")
+        wait_until(lambda: self.has_cached(program, name), "the daemon caches the lock")
 
 
 class Program:
     """One client of liblock, with default options apart from its lease."""
 
     def __init__(self, library_name, address, lease_ms=0):
-        self.library_name = library_name
         self.library = load_file(library_path(library_name))
         self.client = ctypes.c_void_p()
         self.threads = []

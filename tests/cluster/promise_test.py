@@ -1,11 +1,9 @@
 """Once liblock has said that a lock is valid until T, no conflicting lock is granted before T plus the margin, unless the
 program gives the lock up (docs/internals/safety.md). The tests compare recorded promises with recorded grants, on real daemons.
 
-Most tests run a second time, with the libraries of the releases that cache locks."""
+Most tests run a second time, with the library of the last release."""
 
-import ctypes
 import os
-import re
 import signal
 import subprocess
 import sys
@@ -15,9 +13,8 @@ import pytest
 
 import harness as h
 from harness import check, wait_until
-from promise_contests import NODES, OLD_COMMIT, TODAY, Contest, PromiseCluster, decide, library_path
+from promise_contests import NODES, TODAY, Contest, PromiseCluster, decide, library_path
 
-from ringlock_locks import LIMIT, MODES, Grant, Request
 from ringlock_nodes import OUTSIDE
 
 pytestmark = pytest.mark.timed
@@ -26,17 +23,13 @@ pytestmark = pytest.mark.timed
 LONG = {"lease_ms": 8000, "margin_ms": 800}
 SHORT = {"lease_ms": 2500, "margin_ms": 500}
 
-BUSY = -1  # LOCK_ERROR_BUSY
 OPEN, CREATE = 0, 1  # enum lock_join_kind
-SESSION_LOCKS_MAX = 65_536
-BATCH = 64  # The most that lock_acquire_all takes.
-USE_EVERY = 32 * BATCH
 PUBLISH_SECONDS = 0.1  # By then a daemon has begun to put a cached lock into the table.
 STALLED_ACQUIRE = os.path.join(h.BUILD, "tests", "cluster", "stalled_acquire")
 CLOCK_READINGS = 10  # More than the acquire of a lent lock makes.
 
 
-@pytest.fixture(params=[[TODAY], h.RELEASES[1:]], ids=["current", "released"])
+@pytest.fixture(params=[[TODAY], [h.LAST_RELEASE]], ids=["current", "released"])
 def libraries(request):
     for name in request.param:
         library_path(name)  # If it is missing, the test is skipped before it starts a cluster.
@@ -48,7 +41,7 @@ def contests_at(cluster, nodes, rival_node, name, libraries):
     contests = [Contest(cluster, cluster.program(*nodes, library=library), cluster.program(rival_node), f"{name} {number}")
                 for number, library in enumerate(libraries)]
     for contest in contests:
-        cluster.warm_up(contest.holder, contest.name, cached=not cluster.versions)
+        cluster.warm_up(contest.holder, contest.name)
     return contests
 
 
@@ -211,24 +204,16 @@ def test_a_cpp_program_chooses_its_lease_and_learns_of_a_revocation(node):
 PYTHON_CLIENT = "import ringlock, sys; print(ringlock.Client(sys.argv[1], lease=float(sys.argv[2])).lease)"
 
 
-def python_client(cluster, node, lease, library=TODAY):
+def python_client(cluster, node, lease):
     environment = {**os.environ, "PYTHONPATH": os.path.join(h.ROOT, "liblock", "python"),
-                   "RINGLOCK_LIBRARY": library_path(library)}
+                   "RINGLOCK_LIBRARY": library_path(TODAY)}
     return h.run(sys.executable, "-c", PYTHON_CLIENT, cluster.socket(node), str(lease), env=environment)
 
 
-def test_nothing_old_shortens_a_lease():
-    """Node 3 has an old daemon, and so node 1 has an old cluster format."""
-    with PromiseCluster(**SHORT, versions={3: h.released("c52185b")}) as cluster:
+def test_a_python_program_gets_at_least_the_lease_of_its_node():
+    with PromiseCluster(**SHORT, lease_max_ms=4000, versions={3: h.released(h.LAST_RELEASE)}) as cluster:
         for node in (1, 3):
-            # An old daemon reports its lease together with an allowance for clock drift.
-            assert re.match(r"the lease is 250\d ms\n", long_job(cluster, node, 0, 1).stdout)
-            assert 2.5 <= float(python_client(cluster, node, 1).stdout) < 2.51
-            for refused in (long_job(cluster, node, 0, 3), python_client(cluster, node, 3)):
-                assert (refused.returncode, refused.stdout) == (1, "") and "update lockd on all nodes" in refused.stderr
-
-        refused = python_client(cluster, 1, 3, library="c52185b")
-        assert "ImportError" in refused.stderr and "Install the package liblock0" in refused.stderr
+            assert [float(python_client(cluster, node, lease).stdout) for lease in (1, 3)] == [2.5, 3]
 
 
 # ---- A forced leave ----
@@ -251,52 +236,7 @@ def test_a_forced_leave_keeps_the_promises(libraries):
         decide(contests)
 
 
-def test_a_new_daemon_protects_its_programs_in_the_old_format(libraries):
-    with PromiseCluster(**LONG, versions={3: h.released(OLD_COMMIT)}) as cluster:
-        contests = contests_at(cluster, [OUTSIDE], 3, "old format, reset_link", libraries)
-        take(contests)
-        cluster.outside.reset_link()
-        decide(contests, kept=True)
-
-        contests = contests_at(cluster, [1], 3, "old format, forced leave", libraries)
-        error = leave_by_force(cluster, contests)
-        check(error == BUSY, f"the forced leave is refused: {error}")
-        decide(contests, kept=True)
-
-
 # ---- Lent locks ----
-
-class Outcome(ctypes.Structure):
-    _fields_ = [("size", ctypes.c_size_t), ("error", ctypes.c_int), ("grant", Grant), ("mode", ctypes.c_int),
-                ("notes", ctypes.c_uint), ("has_value", ctypes.c_int), ("value", ctypes.c_ubyte * 32)]
-
-
-def acquire_batch(program, first):
-    names = [f"row {number}".encode() for number in range(first, first + BATCH)]
-    requests = (Request * BATCH)(*(Request(ctypes.sizeof(Request), None, name, len(name), MODES["EX"]) for name in names))
-    outcomes = (Outcome * BATCH)(*[Outcome(ctypes.sizeof(Outcome))] * BATCH)
-    return program.call("lock_acquire_all", requests, ctypes.c_size_t(BATCH), h.DEADLINE * 1000, outcomes)
-
-
-def test_a_lent_lock_counts_against_the_limit_of_a_session():
-    """Sessions have that limit only while a node runs an older release."""
-    with PromiseCluster(**LONG, versions={2: h.released("c52185b")}) as cluster:
-        program = cluster.program(1)
-        cluster.warm_up(program, "hot")
-        for first in range(0, SESSION_LOCKS_MAX, BATCH):
-            # So it stays lent. A use close to the limit would make the daemon take the loan back.
-            if first % USE_EVERY == 0:
-                program.release(program.acquire("hot"))
-            error = acquire_batch(program, first)
-            check(error == 0, f"the locks from {first} on are granted: {error}")
-        error, _ = program.attempt("hot")
-        check(error == LIMIT, f"one more lock is refused: {error}")
-        cluster.stop(3)
-        cluster.spawn(3)
-        wait_until(lambda: all(map(cluster.serves, NODES)), "the restarted node has loaded the table")
-        cluster.await_whole()
-        check(cluster.ask(3, "status")["locks"] >= SESSION_LOCKS_MAX, "the restarted node has the locks")
-
 
 def test_a_program_that_stalls_in_an_acquire_leaves_no_lock_behind():
     """Each program stands still at another place in the call, until its deadline is over but its session is not."""

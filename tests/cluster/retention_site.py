@@ -1,7 +1,6 @@
 """Marks a lockspace as retaining, starts holders in it, and looks at their failures."""
 
 import contextlib
-import os
 import resource
 from typing import Any, Iterator
 
@@ -44,20 +43,11 @@ def can_lock(cluster: h.Cluster, name: str, *options: str) -> bool:
     return cluster.lockctl(1, "run", "-n", name, *IN_SPACE, *options, "--", "true").returncode == 0
 
 
-def libraries_of(cluster: h.Cluster, release: str) -> str:
-    """The early releases lack the link by which libdlm finds its liblock."""
-    folder = cluster.path(release)
-    if not os.path.exists(folder):
-        os.mkdir(folder)
-        for name, pattern in (("libdlm.so.3.0", "libdlm.so.3.0"), ("liblock.so.0", "liblock.so.0.*")):
-            os.symlink(h.released_file(release, pattern), os.path.join(folder, name))
-    return folder
-
-
 @contextlib.contextmanager
 def dlm_holder(cluster: h.Cluster, node: int, name: str, mode: int = EX, flags: int = 0,
                release: str | None = None) -> Iterator[Shell]:
-    with libdlm(cluster, node, libraries=release and libraries_of(cluster, release)) as program:
+    libraries = release and h.released(release, "libdlm.so.3.0", "liblock.so.0").folder
+    with libdlm(cluster, node, libraries=libraries) as program:
         resource.prlimit(program.process.pid, resource.RLIMIT_CORE, (0, 0))
         h.prefer(program.process.pid)
         h.check(program("open", SPACE) or program("create", SPACE), "the lockspace is opened")

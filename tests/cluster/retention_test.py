@@ -13,7 +13,7 @@ from lease_jobs import found_with_old_nodes
 from libdlm_shell import CONVERT, EX, ORPHAN, PERSISTENT, PR, libdlm
 from retention_site import IN_SPACE, SPACE, await_stage, can_lock, causes, dlm_holder, failures, fate, retain
 
-LIBRARIES = (None, *h.RELEASES)
+LIBRARIES = (None, h.LAST_RELEASE)
 
 
 def version(release):
@@ -118,10 +118,8 @@ def test_a_holder_that_has_survived_a_fault_frees_its_lock(start_cluster, start_
     cluster = start_cluster(3, {"timing": {"lease_ms": 60_000, "lease_margin_ms": 200}}, relayed=True)
     retain(cluster)
     jobs = [start_job(cluster.socket(3), f"run-{release}", *IN_SPACE, version=version(release)) for release in LIBRARIES]
-    # The first library proves nothing when it reconnects, so it stays in doubt for a part of its lease.
-    releases = [release for release in LIBRARIES if fault == "partition" or release != h.RELEASES[0]]
     programs = {f"{kind}-{release}": hold(cluster, 3, f"{kind}-{release}", PR, release=release)
-                for release in releases for kind in ("unlock", "exit")}
+                for release in LIBRARIES for kind in ("unlock", "exit")}
     if fault == "restart":
         cluster.stop(3)
         cluster.start(3)
@@ -190,14 +188,11 @@ def test_the_mark_survives_the_loss_of_the_majority(admin_site):
     check_only_recovery_is_granted(site)
 
 
-def test_a_ring_with_the_last_release_refuses_retention_and_understands_everything_else(start_cluster, start_job):
+def test_a_node_of_the_last_release_retains_the_same_locks(start_cluster, hold):
     cluster = start_cluster()
     found_with_old_nodes(cluster, [3])
-    for words in (("lockspace", "retain", SPACE), ("run", "--recovery", "a", "--", "true"),
-                  ("run", "--range", "0:10", "a", "--", "true")):
-        refused = cluster.lockctl(1, *words)
-        assert refused.returncode != 0 and "update" in refused.stderr.lower(), refused
-    start_job(cluster.socket(1), "a").kill()
-    start_job(cluster.socket(3), "a").finish()
-    assert cluster.stop(2) == 0
-    start_job(cluster.socket(3), "a").finish()
+    retain(cluster, "--dead-writers")
+    for node in (1, 3):
+        hold(cluster, node, f"crashed-{node}").process.kill()
+    assert causes(cluster, "crashed-1", "crashed-3") == {"crashed-1": "died", "crashed-3": "died"}
+    assert len(cluster.answer(3, "failures")["failures"]) == 2

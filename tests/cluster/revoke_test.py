@@ -8,8 +8,7 @@ import subprocess
 import pytest
 
 import harness as h
-from lease_jobs import (BUSY, CONFIG, LAST_RELEASE, LONGEST, LOST, PERMISSION, UNAVAILABLE, USAGE, LeaseSite, fails,
-                        found_with_old_nodes, holders)
+from lease_jobs import BUSY, LONGEST, LOST, PERMISSION, UNAVAILABLE, USAGE, LeaseSite, fails, found_with_old_nodes, holders
 from lockctl_users import ScriptCluster, Terminal, line, run
 
 # These leases outlast every deadline of the tests, so only the exit of a holder can free its lock.
@@ -180,15 +179,10 @@ def test_a_node_without_a_quorum_refuses(start_cluster):
 
 
 @pytest.mark.timed
-def test_an_old_cluster_refuses_and_an_old_holder_is_revoked(start_cluster, start_job):
+def test_a_holder_of_the_last_release_is_revoked_through_either_version(start_cluster, start_job):
     cluster = start_cluster(0, {"timing": {"lease_ms": 4000}})
     found_with_old_nodes(cluster, [3])
-    job = start_job(cluster.socket(1), "a", version=h.released(LAST_RELEASE))
-    for node in (1, 3):
-        fails(cluster.lockctl(node, "revoke", "a", "--token", str(job.token)), CONFIG, "update lockd on all nodes")
-    cluster.stop(3)
-    cluster.versions = {}
-    cluster.start(3)
-    h.wait_until(lambda: cluster.ask(3, "revoke", "a", "--dry-run"), "the cluster has the new format")
-    assert revoke(cluster, 3, "a", job.token)["ended"] and not job.is_working()
-    assert job.ended()[0] == LOST
+    for at, through in ((1, 3), (3, 1)):
+        job = start_job(cluster.socket(at), "a", version=h.released(h.LAST_RELEASE))
+        assert revoke(cluster, through, "a", job.token)["ended"] and not job.is_working()
+        assert job.ended()[0] == LOST

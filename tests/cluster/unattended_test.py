@@ -172,7 +172,7 @@ def test_an_exit_counts_only_when_the_last_process_is_gone(rig, site, survivor):
 
 def test_a_fast_reboot_needs_no_person_and_no_option(rig, site):
     mark(site)
-    job = run(rig, site, 3, h.released("734578d").lockctl)
+    job = run(rig, site, 3, h.released(h.LAST_RELEASE).lockctl)
     outage(site, 3)
     job.wait(h.DEADLINE)
     site.reboot(3)
@@ -266,11 +266,10 @@ def test_doctor_checks_what_the_recipe_needs(rig, site):
     mark(site, *RECIPE)
     hold(rig, site, 1).stop(signal.SIGKILL)
     assert findings() == ""
-    run(rig, site, 2, h.released("734578d").lockctl)
     site.stop(3)
     site.identity(3, "machine").write_text("")
     site.start(3)
-    h.wait_until(lambda: "outdated library" in findings() and "has no machine id" in findings(), "doctor names both")
+    h.wait_until(lambda: "has no machine id" in findings(), "doctor names the node")
 
 
 def test_doctor_names_a_socket_outside_a_tmpfs(start_cluster, monkeypatch):

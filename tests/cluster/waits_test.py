@@ -151,15 +151,3 @@ def test_an_interrupted_or_finished_lockctl_leaves_no_hold(cluster, start_job):
         assert cluster.lockctl(2, "run", "a", "-n", "--hold-at-least", "300ms", *options, "--", "true").returncode == 0
     assert cluster.lockctl(2, "run", "a", "-n", "--hold-at-least", "1h", "--", "/missing").returncode == 127
     assert not holders(cluster, 2, "a")
-
-
-def test_doctor_names_programs_with_an_old_library(cluster, start_job):
-    def warnings():
-        report = h.run(h.LOCKCTL, "--socket", cluster.socket(1), "doctor").stdout
-        return re.findall(".*a library before version 0.10.0.*", report)
-
-    start_job(cluster.socket(1), "a")
-    start_job(cluster.socket(1), "b", version=h.released("734578d"))
-    assert not warnings()
-    old = start_job(cluster.socket(1), "c", version=h.released("c52185b"))
-    assert str(old.pid) in h.wait_until(warnings, "doctor warns")[0]

@@ -26,9 +26,9 @@ import pytest
 
 import harness as h
 import browser
-from agent_site import LONG, AgentSite
+from agent_site import AgentSite
 from harness import check
-from lease_jobs import LAST_RELEASE, LONGEST
+from lease_jobs import LONGEST
 from web_server import WEB, Web
 
 EX_USAGE = 64
@@ -209,22 +209,6 @@ def test_lost_locks_are_counted(start_cluster, start_job):
         cluster.kill(2)
         h.wait_until(lambda: first.metric("locks_lost_total") == before + 1, "the other is counted")
         assert first.metric("sessions_lost_total") == 1
-
-
-def test_an_older_daemon_reports_no_leases(start_cluster, start_job):
-    cluster = start_cluster(0)
-    cluster.versions = {1: h.released(LAST_RELEASE)}
-    cluster.settings = h.merged(cluster.settings, {"timing": {"lease_ms": LONG}})
-    cluster.found([1])
-    start_job(cluster.socket(1), "a")
-    assert cluster.status(1)["leases"] is None
-    for words in (["status"], ["show", "a"], ["top"]):
-        printed = cluster.lockctl(1, *words, stdin=subprocess.DEVNULL)
-        assert (printed.returncode, printed.stderr) == (0, "") and not re.search("^limit|LEASE", printed.stdout, re.M)
-    with Web(cluster.socket(1)) as web:
-        assert web.api("locks")["locks"][0]["holders"][0]["lease_seconds"] is None
-        assert "\nringlock_oldest_holder_seconds 0\n" in web.get("metrics?ignore=a")[1]
-        assert web.metric("locks") == 1 and not re.search("oldest|lease_limit|locks_lost", web.get("metrics")[1])
 
 
 def test_without_a_daemon():

@@ -11,23 +11,13 @@ from pacemaker_steps import FENCING, GFS2, SERVICE, await_mounted, start_pacemak
 pytestmark = pytest.mark.timed
 
 
-def set_up_with_the_released_packages(guests):
-    """That version switches a machine when it is installed, and does not read corosync.conf."""
-    first, *others = guests
-    on_all(guests, "dpkg --install /packages/released/*.deb; systemctl daemon-reload")
-    files = first.do("lockctl setup --name demo --no-start 192.0.2.{1,2,3} >/dev/null; cat >>/etc/lockd/lockd.toml; "
-                     "tar -C /etc -c lockd | base64",
-                     f"[timing]\ntoken_timeout_ms = {steps.TOKEN_MS}\nlease_ms = 22000\npersist_timeout_ms = 5000\n")
-    on_all(others, "base64 -d | tar -x; lockctl setup --no-start --from ~/lockd", files)
-
-
 @pytest.mark.parametrize("update", ["current", "newer"], ids=["from_release", "from_current"])
 def test_a_rolling_update_under_pacemaker_and_gfs2_fences_nobody(lab, update):
     if update == "current":
         debs.released(debs.RELEASED)  # This skips the test if those packages are missing.
     guests = lab.boot(3)
     steps.write_corosync_files(guests)
-    (set_up_with_the_released_packages if update == "current" else steps.install_and_switch)(guests)
+    steps.install_and_switch(guests, "released" if update == "current" else "current")
     steps.start_cluster(guests)
     steps.make_file_system(guests)
     start_pacemaker(guests, FENCING + GFS2, {"no-quorum-policy": "freeze"})

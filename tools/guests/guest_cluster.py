@@ -22,8 +22,8 @@ def write_corosync_files(guests: list[Guest], links: int = 1, token_ms: int = TO
     on_all(guests, "umask 077; cat >/etc/corosync/authkey", secrets.token_hex(128))
 
 
-def install_and_switch(guests: list[Guest]) -> None:
-    on_all(guests, "dpkg --install /packages/current/*.deb; ringlock-corosync enable")
+def install_and_switch(guests: list[Guest], packages: str = "current") -> None:
+    on_all(guests, f"dpkg --install /packages/{packages}/*.deb; ringlock-corosync enable")
 
 
 def await_members(guests: list[Guest]) -> None:
