@@ -74,6 +74,7 @@ ringlock_pytest_pair(web monitoring web_test.py monitoring)
 # The planted faults show only when everything runs at its usual pace.
 ringlock_pytest_pair(journal_recovery journal_plants journal_recovery_test.py plants SERIAL ENVIRONMENT ${toolchain})
 
+ringlock_pytest(migration migration_test.py)
 ringlock_pytest(live_page live_page_test.py)
 ringlock_pytest(absences absences_test.py)
 ringlock_pytest(long_load long_load_test.py)
@@ -98,9 +99,9 @@ ringlock_pytest(consumers examples_test.py -k test_consumers ENVIRONMENT ${toolc
 
 add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/programs ${PROJECT_BINARY_DIR}/released)
 set_tests_properties(released_programs PROPERTIES FIXTURES_SETUP released SKIP_RETURN_CODE 77 PROCESSORS 2 TIMEOUT 7200)
-set_tests_properties(released released_update promise absences lockspaces leases revoke retention failures web
-  doctor format_hold group_faults group_members library_ranges long_load many_locks names passive planned_stop procedures
-  group_writes unattended waits
+set_tests_properties(released released_update promise absences leases revoke retention failures
+  doctor format_hold group_faults group_members library_ranges long_load planned_stop procedures
+  group_writes migration unattended
   PROPERTIES FIXTURES_REQUIRED released)
 
 # These tests run alone. Their daemons have short time-outs, and a lock that is lost without a fault is an error.

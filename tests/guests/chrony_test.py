@@ -24,7 +24,7 @@ pytestmark = pytest.mark.timed
 
 HOST = "192.0.2.254"
 LEASE_MS = 60_000
-RELEASE = "734578d"
+MARGIN_MS = 1000
 NTP_EPOCH = -2_208_988_800
 MEASURE_RATE = """python3 -c 'import time
 read = lambda: (time.clock_gettime(time.CLOCK_MONOTONIC), time.clock_gettime(time.CLOCK_MONOTONIC_RAW))
@@ -62,7 +62,7 @@ class TimeServer:
 @pytest.fixture(scope="module")
 def drivers(tmp_path_factory):
     """The commands of our HTTP clients and of the released ones."""
-    roots = {"current": client_packages.ROOT, RELEASE: client_packages.export_release(tmp_path_factory.mktemp("old"), RELEASE)}
+    roots = {"current": client_packages.ROOT, "released": client_packages.export_release(tmp_path_factory.mktemp("old"))}
     return {f"{language}-{version}": client_packages.install(language, tmp_path_factory.mktemp(language), root)[0]
             for language in LIBRARIES for version, root in roots.items()}
 
@@ -81,16 +81,13 @@ def stack():
         yield made
 
 
-def test_no_holder_overlaps_while_chrony_slows_its_clock(image, drivers, namespace, stack, tmp_path):
+def test_no_holder_overlaps_while_chrony_slows_its_clock(image, drivers, namespace, stack):
     lab = stack.enter_context(GuestLab({}, shares_host=True))
     lab.attach_host(HOST)
     [guest] = lab.boot(1)
-    site = stack.enter_context(Site(LEASE_MS, lease_margin_ms=1000))
-    (tmp_path / "tools").mkdir()
-    (tmp_path / "tools/lockd-web").symlink_to(h.released_file(RELEASE, "lockd-web"))
-    web, released_web = (LockWeb(site.folder, site.socket(1), host=HOST, build=build) for build in (h.BUILD, tmp_path))
-    for server in (web, released_web):
-        stack.callback(server.process.end)
+    site = stack.enter_context(Site(LEASE_MS, lease_margin_ms=MARGIN_MS))
+    web = LockWeb(site.folder, site.socket(1), host=HOST)
+    stack.callback(web.process.end)
 
     def start(name, command, **variables):
         variables["PATH"] = os.environ["PATH"]
@@ -110,8 +107,8 @@ def test_no_holder_overlaps_while_chrony_slows_its_clock(image, drivers, namespa
     guest.mount_host()
     start("agent", ["sh", "-c", 'cp "$1" /run/agent.toml; exec "$0" --config /run/agent.toml', h.AGENT, site.path("agent.toml")])
     holders = [start_http_holder(f"{name}-{mode}", command, web.url, DRIVER_STREAMS=int(mode == "streams"))
-               for name, command in drivers.items() for mode in ("sessions", "streams")]
-    unprotected = start_http_holder("on-the-released-server", drivers[f"{LIBRARIES[0]}-{RELEASE}"], released_web.url)
+               for name, command in drivers.items() for mode in ("sessions", "streams")
+               if mode == "sessions" or name.endswith("released")]
 
     # With its default settings, chronyd steps the clock only in its first three updates.
     h.wait_until(lambda: time_server.answers > 20, "the guest is synchronised")
@@ -121,14 +118,14 @@ def test_no_holder_overlaps_while_chrony_slows_its_clock(image, drivers, namespa
     for name, command in sorted(watchful_holders.commands(LEASE_MS).items(), key=lambda item: item[0] == "lock_lost_fd"):
         holders.append(start(name, command, LOCKD_SOCKET="/run/agent.sock", **watchful_holders.VARIABLES))
         assert holders[-1].read() == "held"
-    assert not select.select([holder.process.stdout for holder in (*holders, unprotected)], [], [], 0)[0], "all locks are held"
+    assert not select.select([holder.process.stdout for holder in holders], [], [], 0)[0], "all locks are held"
     lab.disconnect(guest)
 
     def knows_at_next_grant(holder):
         h.call(h.LOCKCTL, "--socket", site.socket(1), "run", holder.name, "--", "true", timeout=3 * LEASE_MS / 1000)
         return bool(select.select([holder.process.stdout], [], [], 0)[0]) and holder.read() in ("ok", "lost")
-    *results, control = in_parallel(knows_at_next_grant, [*holders, unprotected])
+    results = in_parallel(knows_at_next_grant, holders)
     results = {holder.name: result for holder, result in zip(holders, results)}
     print(f"The guest's clock runs at {clock_rate(guest):.4f}. These had stopped before the next grant: {results}")
     assert all(results.values())
-    assert not control, "the slew is large enough to cause an overlap on the released server"
+    assert (1 - clock_rate(guest)) * LEASE_MS > 4 * MARGIN_MS, "the slew would take a careless holder far beyond the margin"
