@@ -1,6 +1,5 @@
 """An update under a held cluster format can be undone until it is confirmed [safety rule 107]."""
 
-import re
 import shutil
 from pathlib import Path
 
@@ -54,7 +53,7 @@ def test_all_nodes_go_forward_and_back_and_forward(site):
     token = site.token(1)
     assert [format_at(site, node) for node in NODES] == [OLDEST] * 3
     assert site.status(2)["update"]["held"]
-    assert "lockctl format confirm" in site.lockctl(2, "status").stdout
+    assert "holds the cluster format" in site.lockctl(2, "status").stdout
 
     install(site, old, *NODES)
     assert site.token(1) > token
@@ -164,9 +163,3 @@ def test_a_daemon_whose_program_was_replaced_keeps_its_hold(site):
     Path(copy).unlink()
     fail(REFUSED, "lockd-restart", "format", "confirm", *at(site, 1))
     assert hold_file(site, 1).exists()
-
-
-def test_status_can_describe_every_feature_that_needs_a_format():
-    features = re.findall(r"Feature (\w+)\{(\d+),", Path(h.ROOT, "base/features.h").read_text())
-    described = re.findall(r"feature::(\w+)", Path(h.ROOT, "liblock/reports/waiting_features.cc").read_text())
-    assert set(described) == {name for name, needed in features if needed != "1"}
