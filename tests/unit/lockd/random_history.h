@@ -49,7 +49,6 @@ struct Tally {
 
 class History {
  public:
-  History(std::uint64_t seed, Tally& tally) : History(seed, tally, 3, kOldestFormat) {}
   virtual ~History() = default;
   History(const History&) = delete;
   History& operator=(const History&) = delete;
