@@ -225,8 +225,10 @@ def test_old_daemons_beside_migrated_ones_are_named_and_never_cause_two_holders(
     with subprocess.Popen([h.LOCKCTL, "--socket", cluster.socket(3), "run", "jobs", "--wait", f"{h.DEADLINE}s", "--", "sh", "-c",
                            script], stdout=subprocess.PIPE, text=True) as rival:
         try:
-            cluster.await_log(3, "below 13", REMEDY)
-            h.wait_until(lambda: REMEDY in cluster.lockctl(3, "status").stdout, "the status has the remedy")
+            # The first release sends no notices, so only a node that has shared a ring with it can name it.
+            naming = any if release == h.FIRST_RELEASE else all
+            h.wait_until(lambda: naming(REMEDY in cluster.log(node) and REMEDY in cluster.lockctl(node, "status").stdout
+                                        for node in migrated), "the log and the status have the remedy")
             if release != h.FIRST_RELEASE and len(migrated) > 1:
                 cluster.await_service(migrated)  # In format 1, the founding needs all nodes.
             cluster.update(*(node for node in NODES if node not in migrated))
