@@ -14,7 +14,7 @@ INTRODUCTION = """# Metrics
 <!-- tools/man/metrics_reference.py generates this page. Edit the help texts in lockd/web/, and run it again. -->
 
 This page lists the metrics that `lockd-web` serves at `/metrics`. Each name has the prefix `ringlock_`. A metric is
-left out while it does not apply, or if the daemon is too old to report it.
+left out while it does not apply.
 [Checks, metrics and alerts](../operate/monitor.md#prometheus) shows how to collect them.
 
 | metric | type | meaning |
