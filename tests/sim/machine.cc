@@ -612,12 +612,15 @@ Duration Machine::read_work_clock() {
 // As in Service::on_event() and Service::pump(). Nodes are slow only while faults happen.
 void Machine::apply_events(Instant now) {
   lockd::Backlog& backlog = *life_->backlog;
-  const bool is_busy = now.boot < life_->busy_until;
+  bool is_busy = now.boot < life_->busy_until;
   is_slow_ = options_.has_backlogs() && clock_.when(now.boot) < options_.faulty_time;
   const Duration began = time_of_work();
   while (auto event = life_->node.poll_event()) {
     observer_.on_event(index_, *event);
-    observer_.before_daemon(index_, *event);
+    if (const Duration delay = observer_.before_daemon(index_, *event); delay > Duration(0)) {
+      life_->busy_until = std::max(life_->busy_until, now.boot + delay);
+      is_busy = true;
+    }
     is_busy ? backlog.add(now, std::move(*event)) : backlog.offer(now, std::move(*event));
   }
   if (!is_busy) {

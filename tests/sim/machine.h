@@ -28,8 +28,9 @@ class MachineObserver : public virtual lockd::ReplicaObserver {
   virtual void on_event(std::size_t node, const evs::Event& event) = 0;
   virtual void on_transmit(std::size_t node, evs::NodeMask to, const base::Buffer& sealed) = 0;
   virtual void on_multicast(std::size_t node, evs::Service service, base::Bytes payload) = 0;
-  // The daemon is about to get this event, which the observer may change.
-  virtual void before_daemon(std::size_t node, evs::Event& event) = 0;
+  // The daemon is about to get this event, which the observer may change. Returns how long the
+  // daemon is busy first, while its ring goes on.
+  virtual Duration before_daemon(std::size_t node, evs::Event& event) = 0;
 
   virtual void on_life_ends(std::size_t node) = 0;
   virtual void on_last_event(std::size_t node, const evs::Event& event) = 0;  // Of Node::finish().

@@ -163,7 +163,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   bool wish(std::size_t at, lockd::MemberWish wish);
 
   // Rounds that a daemon declines: declines.cc.
-  void before_daemon(std::size_t node, evs::Event& event) override;
+  Duration before_daemon(std::size_t node, evs::Event& event) override;
   void check_not_declined(const lockd::Epoch& epoch);
 
   // A lost majority, and a restore of all nodes: disasters.cc.
