@@ -110,7 +110,7 @@ class Configuration {
   Done create_record(const LocalNode& node) {
     std::vector<std::string> command = {find_daemon("lockd"), "init", "--config", node.config};
     const std::string record = node.own.state_dir + "/record";
-    const bool exists = file_exists(record) || file_exists(record + "2");
+    const bool exists = file_exists(record) || has_seen_members(node.own.state_dir);
     if (exists && is_listed(current_nodes(folder_, files_.cluster.nodes), node.own.id)) return {};
     // This replaces a record only if it says that its node was removed.
     if (exists) command.emplace_back("--join");
