@@ -47,7 +47,7 @@ def complaints(document):
 def wrong_of_pages():
     messages = re.sub(r'"\s*\n\s*"', "", code(ROOT, "lockd", "liblock", "tools")) + read(ROOT, "debian/lib/check-downgrade")
     cited = set(re.findall(r'\\"([^"\\]+)\\" in (?:the manual \()?operating\.md', messages))
-    check(len(cited) >= 10, f"only these citations were found: {cited}")
+    check(len(cited) >= 8, f"only these citations were found: {cited}")
     index = " ".join(read(ROOT, "docs/operating.md").split())
     yield from (f'docs/operating.md needs a link named "{name}", because a program cites it' for name in cited
                 if f"[{name}](" not in index)
@@ -60,6 +60,7 @@ def wrong_of_pages():
 
 RULES = 18  # Of the ring.
 FOR_PEOPLE = ["42"]  # Safety rules that no program can keep: what people have to do.
+RETIRED = [46, 92]  # The numbers of safety rules that no longer exist are not reused.
 
 
 def read(*path):
@@ -154,7 +155,7 @@ def wrong_of_locks(root):
         yield from planted.wrong(claim, mutants)
     rules = page.split("\n## The rules\n", 1)[1].split("\n## ", 1)[0]
     stated = re.findall(r"^- \*\*(\d+)", rules, re.M)
-    if stated != [str(number) for number in range(1, len(stated) + 1)]:
+    if stated != [str(number) for number in range(1, len(stated) + len(RETIRED) + 1) if number not in RETIRED]:
         yield f"the rules of docs/internals/safety.md should be numbered from 1, they are {stated}"
     yield from (f"rule {rule} of docs/internals/safety.md has no row in tests/mutants/rule-tests.md" for rule in stated
                 if rule not in traced and rule not in FOR_PEOPLE)

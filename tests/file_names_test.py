@@ -9,7 +9,8 @@ from layers_test import tracked_files
 
 ROOT = Path(__file__).resolve().parent.parent
 NAME = re.compile(r"(?<![\w./*<>}$-])(?:[\w-]+/)*[\w-]+\.(?:cc|h|hpp|py|md|scenario)\b")
-COMMENT = re.compile(r'//.*|/\*(?s:.*?)\*/|# .*|^ *"""(?s:.*?)"""', re.M)
+# An assigned string is skipped, because its closing quotes would otherwise look like the start of a docstring.
+COMMENT = re.compile(r'= """(?s:.*?)"""|(//.*|/\*(?s:.*?)\*/|# .*|^ *"""(?s:.*?)""")', re.M)
 CODE_BLOCK = re.compile(r"^ *```.*?^ *```", re.M | re.S)
 
 # These belong to other projects, or are placeholders.

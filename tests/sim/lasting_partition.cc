@@ -49,8 +49,8 @@ bool World::can_be_in_core(std::size_t node) const {
   const auto has_it = [&](const auto& set) {
     return has_disk(*set, {node_id(node), record.store});
   };
-  return record.role == lockd::RecordRole::voter && record.set != nullptr &&
-         !is_foreign(record) && std::ranges::none_of(record.attempts, needs_all) &&
+  return record.role == lockd::RecordRole::voter && record.set != nullptr && !is_foreign(record) &&
+         std::ranges::none_of(record.attempts, needs_all) &&
          std::ranges::all_of(sets_that_may_count(), has_it);
 }
 
