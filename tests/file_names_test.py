@@ -10,7 +10,7 @@ from layers_test import tracked_files
 ROOT = Path(__file__).resolve().parent.parent
 NAME = re.compile(r"(?<![\w./*<>}$-])(?:[\w-]+/)*[\w-]+\.(?:cc|h|hpp|py|md|scenario)\b")
 # An assigned string is skipped, because its closing quotes would otherwise look like the start of a docstring.
-COMMENT = re.compile(r'= """(?s:.*?)"""|(//.*|/\*(?s:.*?)\*/|# .*|^ *"""(?s:.*?)""")', re.M)
+COMMENT = re.compile(r'= f?"""(?s:.*?)"""|(//.*|/\*(?s:.*?)\*/|# .*|^ *"""(?s:.*?)""")', re.M)
 CODE_BLOCK = re.compile(r"^ *```.*?^ *```", re.M | re.S)
 
 # These belong to other projects, or are placeholders.

@@ -251,7 +251,7 @@ TEST_CASE("damage to the HTTP part of a snapshot is refused, or changes the dige
   }
   for (std::size_t size = 0; size < part.size(); ++size) {
     base::ByteReader reader(base::Bytes(part).first(size));
-    HttpSessions::deserialize(reader, true);
+    HttpSessions::deserialize(reader);
     CHECK(reader.failed());
   }
 }
