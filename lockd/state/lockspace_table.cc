@@ -22,7 +22,7 @@ std::uint64_t digest_with(std::uint64_t digest, const std::vector<LockspaceMembe
 }
 
 // Without the terms of single users.
-std::uint64_t digest_of(const std::string& name, const Lockspace& lockspace) {
+std::uint64_t digest_of_lockspace(const std::string& name, const Lockspace& lockspace) {
   std::uint64_t digest = dlm::hash_bytes(4, base::bytes_of(name));
   digest = dlm::mix(digest, std::uint64_t{lockspace.uid} << 32 | lockspace.gid);
   digest = dlm::mix(digest, lockspace.permissions);
@@ -103,7 +103,7 @@ bool LockspaceTable::full(SessionId session) const {
 }
 
 std::uint64_t LockspaceTable::whole_digest_of(const std::string& name, const Lockspace& lockspace) {
-  std::uint64_t digest = digest_of(name, lockspace);
+  std::uint64_t digest = digest_of_lockspace(name, lockspace);
   work_ += lockspace.users.size();
   for (const SessionId user : lockspace.users) digest += digest_of_user(name, user);
   return digest;
@@ -112,9 +112,9 @@ std::uint64_t LockspaceTable::whole_digest_of(const std::string& name, const Loc
 template <typename Change>
 void LockspaceTable::edit(const std::string& name, Change change) {
   Lockspace& lockspace = lockspaces_.at(name);
-  digest_ -= digest_of(name, lockspace);
+  digest_ -= digest_of_lockspace(name, lockspace);
   change(lockspace);
-  digest_ += digest_of(name, lockspace);
+  digest_ += digest_of_lockspace(name, lockspace);
 }
 
 void LockspaceTable::join(const std::string& name, const Processor& processor, std::uint32_t uid,
@@ -123,7 +123,7 @@ void LockspaceTable::join(const std::string& name, const Processor& processor, s
     Lockspace made;
     made.uid = uid;
     made.gid = gid;
-    digest_ += digest_of(name, made);
+    digest_ += digest_of_lockspace(name, made);
     lockspaces_.emplace(name, std::move(made));
     set_permissions(name, permissions);
   }
