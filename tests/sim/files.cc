@@ -74,7 +74,8 @@ void World::bring_foreign_disk(std::size_t node, const std::vector<lockd::Replic
   auto set = std::make_shared<lockd::MemberSet>();
   set->id = random_.u64();
   set->founded = {1, kForeignFounder, random_.u64()};
-  set->format = lockd::kNewestFormat;
+  // In a run with a hold, only the product could have written the new format.
+  set->format = options_.format_held ? lockd::kOldestFormat : lockd::kNewestFormat;
   for (const lockd::ReplicaNode& one : listed) {
     lockd::Member member;
     member.id = one.id;
