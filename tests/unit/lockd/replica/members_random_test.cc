@@ -377,6 +377,9 @@ class MembersHistory : public History, private ReplicaObserver {
           host.replica->neighbours().keeps_out(host.replica->own_cluster()) != nullptr;
       for (const Member& member : set.members) {
         if (set.format == kNewestFormat && gone_back_.contains(member.id)) continue;
+        // A node in an outdated ring can learn of a removal from a notice [safety rule 37].
+        if (last_set_ && last_set_->version > set.version && last_set_->find(member.id) == nullptr)
+          continue;
         if (told_off || set.find(id) == nullptr || allows(host, member.id)) continue;
         fail("node " + base::to_string(id) + " lets nobody in from member " +
              base::to_string(member.id) + everybody());
