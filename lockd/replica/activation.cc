@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/minimum_wait.h"
 #include "base/mutant.h"
 #include "lockd/replica/digest_watch.h"
 #include "lockd/replica/mix.h"
@@ -20,7 +19,6 @@ void Activation::begin_ring() {
   table_wait_.begin_ring();
   awaits_table_ = false;
   chosen_at_.reset();
-  patience_ = true;
   persisted_sent_ = false;
   activate_sent_ = false;
   keeper_.forget_wanted();
@@ -283,16 +281,10 @@ bool Activation::poll_limit_changed() {
 
 void Activation::handle_timeout(Instant now) {
   if (awaits_table() && table_wait_.left(now) == Duration::zero()) begin_persisting(now);
-  if (!chosen_at_ || epoch_.active || awaits_table_ ||
-      base::elapsed_at_least(*chosen_at_, now) < config_.persist_timeout)
-    return;
-  patience_ = false;
 }
 
 std::optional<Duration> Activation::next_timeout() const {
   if (awaits_table()) return ring_.now().boot + table_wait_.left(ring_.now());
-  if (!chosen_at_ || epoch_.active || ring_.regular().members.front() != self_) return std::nullopt;
-  if (patience_) return base::MinimumWait(*chosen_at_, config_.persist_timeout).due(ring_.now());
   return std::nullopt;
 }
 

@@ -80,7 +80,6 @@ class Activation : private ReplicaContext {
   std::optional<Instant> chosen_at_;
   TableWait table_wait_;
   bool awaits_table_ = false;  // This node has not begun to write the attempt yet.
-  bool patience_ = true;
   bool persisted_sent_ = false;
   bool activate_sent_ = false;
   std::vector<Delivered> delivered_;
