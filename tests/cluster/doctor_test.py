@@ -13,7 +13,7 @@ import pytest
 
 import harness as h
 from admin_site import CONFIG, succeed
-from doctor_site import DoctorSite, cluster_doctor
+from doctor_site import Doctor, DoctorSite, cluster_doctor
 from libdlm_shell import libdlm
 
 SOURCES = Path(h.ROOT, "tools/lockctl/doctor")
@@ -104,7 +104,7 @@ class TestOneCluster:
         ({"key_file": "nowhere"}, "is missing"),
         ({"state_dir": "nowhere"}, "is missing"),
         ({"socket": "nowhere/socket"}, "its directory must exist"),
-        ({"cluster": {"uuid": "cb11223f-94f3-4663-889b-9f4341b74ef7"}}, "another node or cluster"),
+        ({"cluster": {"uuid": "cb11223f-94f3-4663-889b-9f4341b74ef7"}}, "belongs to another cluster"),
         ({"cluster": {"multicast": "[ff02::5500]:5501"}}, "one address family"),
         ({"network": {"bind": "192.0.2.9:5500"}}, "does not belong to this machine"),
         ({"network": {"bind": "127.0.1.1:5500"}}, "the same address"),
@@ -269,6 +269,31 @@ def test_a_held_format_is_intended_and_a_later_downgrade_is_named(start_cluster)
     assert doctor.unchecked() == {3: "absent"}
     install(h.TODAY)
     h.wait_until(lambda: not diagnosis(cluster, 1)[1], "the node is back")
+
+
+@pytest.mark.timed
+def test_a_node_of_an_unsupported_release_is_named_and_migrated(start_cluster):
+    cluster = start_cluster(0)
+    cluster.versions = dict.fromkeys((1, 2, 3), h.released(h.OUTDATED_RELEASE))
+    for node in 1, 2, 3:
+        cluster.write(node, (1, 2, 3))
+        cluster.init(node, "--fresh")
+        cluster.spawn(node)
+    h.wait_until(lambda: cluster.version(1).ask(cluster.socket(1), "run", "a", "--", "true").returncode == 0, "it is founded")
+
+    def update(node, words):
+        cluster.stop(node)
+        del cluster.versions[node]
+        ended = h.run(h.LOCKD, *words, "--config", cluster.config(node))
+        cluster.spawn(node)
+        return ended.returncode, ended.stdout + ended.stderr
+
+    for node in 1, 2:
+        assert update(node, ["init", "--migrate"])[0] == 0
+    cluster.await_service([1, 2])
+    shell = cluster_doctor(cluster).shell
+    doctor = Doctor(lambda node, line: update(node, line.split()[1:]) if line.startswith("lockd ") else shell(node, line))
+    assert "0.10.0" in doctor.cure("migrate_record")
 
 
 @pytest.mark.timed

@@ -91,9 +91,9 @@ class MembershipChecks : public Checks {
     if (is_unsupported(member)) {
       warn("members", node + " runs lockd " + version_of(member) + ", which is no longer supported",
            unsupported_format(status_).empty()
-               ? "stop lockd there, update it, run \"lockd init --migrate --config FILE\", and "
-                 "start it again"
-               : kLeaveUnsupportedFormat,
+               ? Remedy("stop lockd there, update it, run ", cure::migrate_record(member.node),
+                        ", and start it again")
+               : Remedy(kLeaveUnsupportedFormat),
            member.node);
     } else if (is_downgraded(member)) {
       warn("members",

@@ -100,6 +100,10 @@ RemedyCommand confirm_format() {
   return {"confirm_format", "lockctl format confirm"};
 }
 
+RemedyCommand migrate_record(base::NodeId node) {
+  return {"migrate_record", "lockd init --migrate", {node}};
+}
+
 RemedyCommand open_lockspace() {
   return {"open_lockspace", "lockctl lockspace chmod 666 default"};
 }

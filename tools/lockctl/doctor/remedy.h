@@ -43,6 +43,7 @@ RemedyCommand enable_agents(base::NodeId node, const std::string& folder);
 RemedyCommand replace_authority(base::NodeId node, const std::string& folder);
 RemedyCommand rotate_key();
 RemedyCommand confirm_format();
+RemedyCommand migrate_record(base::NodeId node);
 RemedyCommand open_lockspace();
 
 // `line` is the command that every report prints for this failure.
