@@ -8,7 +8,8 @@ from harness import DEADLINE, check
 
 QUERY, OPEN, RESUME, INSTANCE = 0, 1, 2, 3
 HELLO, ACQUIRE, RELEASE, CANCEL, KEEPALIVE, SHOW, STATUS, CONVERT, WATCH = 1, 2, 3, 4, 5, 8, 9, 18, 24
-WELCOME, REFUSED, REPLY, STATE = 65, 66, 67, 68
+CAPABILITIES = 134
+WELCOME, REFUSED, REPLY, STATE, MARGIN = 65, 66, 67, 68, 114
 GRANTED, RELEASED, NOT_HELD, NOT_WAITING, LIMIT = 1, 5, 6, 7, 9
 VERSION_REFUSAL, MALFORMED_REFUSAL, LOST_REFUSAL, LIMIT_REFUSAL = 1, 2, 3, 4
 FORCE = 0x20000
@@ -24,8 +25,14 @@ def frame(kind, body=b""):
     return struct.pack("<IB", 1 + len(body), kind) + body
 
 
+def capabilities():
+    """A session needs this before its first request. It asks for no cached locks, and for the node's lease."""
+    return frame(CAPABILITIES, struct.pack("<QBBBQB", 0, 0, 0, 1, 0, 0))
+
+
 def hello(kind, version=1, label=b"bad input"):
-    return frame(HELLO, struct.pack("<HB", version, kind) + os.urandom(16) + text(label) + STAMP)
+    first = frame(HELLO, struct.pack("<HB", version, kind) + os.urandom(16) + text(label) + STAMP)
+    return first + capabilities() if kind == OPEN else first
 
 
 def acquire(request, name, acknowledged=0, lockspace=b"default", no_queue=True, owner=0):
@@ -47,7 +54,7 @@ def convert(request, lock, mode, acknowledged=0):
 
 def resume(session, secret, generation, instance):
     return frame(HELLO, struct.pack("<HB", 1, RESUME) + instance + text(b"bad input") + STAMP +
-                 struct.pack("<Q", session) + secret + struct.pack("<Q", generation))
+                 struct.pack("<Q", session) + secret + struct.pack("<Q", generation)) + capabilities()
 
 
 def watch(query=1, events=0x7ff):
@@ -73,7 +80,7 @@ class Connection:
         self.socket.sendall(data)
 
     def read(self):
-        """The next message as (type, body); None at the end of the stream."""
+        """The next message as (type, body), apart from the answer to capabilities(); None at the end of the stream."""
         while len(self.bytes) < 4 or len(self.bytes) < 4 + struct.unpack_from("<I", self.bytes)[0]:
             try:
                 more = self.socket.recv(65536)
@@ -84,7 +91,7 @@ class Connection:
             self.bytes += more
         length = struct.unpack_from("<I", self.bytes)[0]
         kind, body, self.bytes = self.bytes[4], self.bytes[5:4 + length], self.bytes[4 + length:]
-        return kind, body
+        return self.read() if kind == MARGIN else (kind, body)
 
     def read_until(self, kind):
         """The body of the next message of this type; what comes before it is skipped."""

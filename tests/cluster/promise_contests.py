@@ -90,6 +90,7 @@ class Program:
     """One client of liblock, with default options apart from its lease."""
 
     def __init__(self, library_name, address, lease_ms=0):
+        self.library_name = library_name
         self.library = load_file(library_path(library_name))
         self.client = ctypes.c_void_p()
         self.threads = []
