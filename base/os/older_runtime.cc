@@ -8,8 +8,8 @@
 #include <string>
 
 #if _GLIBCXX_RELEASE >= 13
-template void std::string::_M_replace_cold(char*, std::size_t, const char*, std::size_t,
-                                           std::size_t);
+template void std::basic_string<char>::_M_replace_cold(char*, std::size_t, const char*, std::size_t,
+                                                       std::size_t);
 #endif
 
 // This is called when an exception reaches a function that is noexcept.
