@@ -371,6 +371,7 @@ def test_floods(start_cluster):
                     if flooders[i] is None:
                         flooders[i] = wire.Connection(cluster.socket(1))
                         flooders[i].send(wire.hello(kind))
+                        flooders[i].read_until(wire.WELCOME)
                     if not send_what_goes(flooders[i], data):
                         flooders[i].socket.close()
                         flooders[i] = None

@@ -1,5 +1,6 @@
 """Speaks the client protocol byte by byte, so that tests can send what no library would."""
 
+import contextlib
 import os
 import socket
 import struct
@@ -31,8 +32,7 @@ def capabilities():
 
 
 def hello(kind, version=1, label=b"bad input"):
-    first = frame(HELLO, struct.pack("<HB", version, kind) + os.urandom(16) + text(label) + STAMP)
-    return first + capabilities() if kind == OPEN else first
+    return frame(HELLO, struct.pack("<HB", version, kind) + os.urandom(16) + text(label) + STAMP)
 
 
 def acquire(request, name, acknowledged=0, lockspace=b"default", no_queue=True, owner=0):
@@ -54,7 +54,7 @@ def convert(request, lock, mode, acknowledged=0):
 
 def resume(session, secret, generation, instance):
     return frame(HELLO, struct.pack("<HB", 1, RESUME) + instance + text(b"bad input") + STAMP +
-                 struct.pack("<Q", session) + secret + struct.pack("<Q", generation)) + capabilities()
+                 struct.pack("<Q", session) + secret + struct.pack("<Q", generation))
 
 
 def watch(query=1, events=0x7ff):
@@ -80,7 +80,8 @@ class Connection:
         self.socket.sendall(data)
 
     def read(self):
-        """The next message as (type, body), apart from the answer to capabilities(); None at the end of the stream."""
+        """The next message as (type, body); None at the end of the stream. A session sends its capabilities as soon as it
+        is welcomed, and the answer to them is skipped."""
         while len(self.bytes) < 4 or len(self.bytes) < 4 + struct.unpack_from("<I", self.bytes)[0]:
             try:
                 more = self.socket.recv(65536)
@@ -91,6 +92,9 @@ class Connection:
             self.bytes += more
         length = struct.unpack_from("<I", self.bytes)[0]
         kind, body, self.bytes = self.bytes[4], self.bytes[5:4 + length], self.bytes[4 + length:]
+        if kind == WELCOME and struct.unpack_from("<HIBQ", body)[3] != 0:
+            with contextlib.suppress(ConnectionError):  # A refusal may follow the welcome.
+                self.send(capabilities())
         return self.read() if kind == MARGIN else (kind, body)
 
     def read_until(self, kind):
