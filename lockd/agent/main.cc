@@ -23,8 +23,6 @@
 
 namespace {
 
-using lockd::AgentConfig;
-
 constexpr const char* kDefaultConfig = lockd::kDefaultAgentConfig;
 constexpr std::uint64_t kStatusPeriodMs = 1000;
 
