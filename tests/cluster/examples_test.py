@@ -28,9 +28,9 @@ NODES = (1, 2, 3)
 LINES = 20  # Of each.
 
 # What is installed and is not the program's business would be a promise that nobody keeps.
-HEADERS = """base/bytes.h base/ids.h base/random.h base/result.h base/time.h evs/config.h evs/event.h evs/explanation.h
+HEADERS = """base/bytes.h base/ids.h base/random.h base/time.h evs/config.h evs/event.h evs/explanation.h
              evs/flight_recorder.h evs/link_grade.h
-             evs/net/embedded_member.h evs/node.h evs/node_mask.h evs/node_status.h evs/statistics.h
+             evs/net/embedded_member.h evs/node.h evs/node_mask.h evs/node_status.h evs/result.h evs/statistics.h
              evs/trace.h""".split()
 
 
