@@ -10,7 +10,10 @@ ringlock_program(fuzz SOURCES ${sources} targets.cc LINKS lockd_agent_parts web_
 list(JOIN targets ")TARGET(" table)
 target_compile_definitions(fuzz PRIVATE "FUZZ_TARGETS=TARGET(${table})")
 # The targets make calls that may be refused, and check the state afterwards instead of the results.
-target_compile_options(fuzz PRIVATE -Wno-unused-result)
+# The options come from a library, because they must follow -Wall.
+add_library(ignored_results INTERFACE)
+target_compile_options(ignored_results INTERFACE -Wno-unused-result -Wno-unused-value)
+target_link_libraries(fuzz PRIVATE ignored_results)
 if(RINGLOCK_FUZZ)
   target_sources(fuzz PRIVATE libfuzzer.cc)
   target_link_options(fuzz PRIVATE -fsanitize=fuzzer)
