@@ -23,6 +23,7 @@ class Project:
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(Path(h.ROOT, name), root / name)
         self.write("tools/install-deps", "#!/bin/sh\n")
+        self.write("tools/toolchain", '#!/bin/sh\necho "$PATH"\n')
         self.write("tests/allowed-skips.toml", "skip = []")
         self.git("init")
 
