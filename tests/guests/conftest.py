@@ -16,7 +16,7 @@ def packages():
     h.require_programs("qemu-system-x86_64", "mmdebstrap")
     folders = {"current": debs.current(), "newer": debs.newer(debs.current())}
     with contextlib.suppress(h.Unavailable):
-        folders["released"] = debs.released(debs.RELEASED)
+        folders["released"] = debs.released(h.LAST_RELEASE)
     return folders
 
 

@@ -4,6 +4,7 @@ import pytest
 
 import debs
 import guest_cluster as steps
+import harness as h
 from guest import wait_until
 from guest_lab import on_all
 from pacemaker_steps import FENCING, GFS2, SERVICE, await_mounted, start_pacemaker
@@ -14,7 +15,7 @@ pytestmark = pytest.mark.timed
 @pytest.mark.parametrize("update", ["current", "newer"], ids=["from_release", "from_current"])
 def test_a_rolling_update_under_pacemaker_and_gfs2_fences_nobody(lab, update):
     if update == "current":
-        debs.released(debs.RELEASED)  # This skips the test if those packages are missing.
+        debs.released(h.LAST_RELEASE)  # This skips the test if those packages are missing.
     guests = lab.boot(3)
     steps.write_corosync_files(guests)
     steps.install_and_switch(guests, "released" if update == "current" else "current")
