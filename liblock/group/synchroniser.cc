@@ -165,6 +165,8 @@ void Synchroniser::advance(base::Duration now) {
     ask_for_state();
   }
   accept();
+  // A grant would end the wait, and without a record the table knows of no newer copy.
+  if (awaits_rejoiners() && !claimant_.is_listed()) return;
   claimant_.advance(now, stateless_since_.has_value());
 }
 

@@ -366,15 +366,23 @@ TEST_CASE_FIXTURE(GrantingGroup,
   enter(a, nullptr, false);
   run(kTimeout);
   form_ring({&a}, true);
-  REQUIRE(a.member.send(base::bytes_of("y"), false));
+  bool is_safe = true;
+  bool does_one_return = true;
+  SUBCASE("one returns") {}
+  SUBCASE("one returns, and the waiting message is not safe") {
+    is_safe = false;
+  }
+  SUBCASE("none returns") {
+    does_one_return = false;
+  }
+  REQUIRE(a.member.send(base::bytes_of("y"), is_safe));
   a.member.handle(now(), Message{{}, true, false, false, false, {}});
   run();
   CHECK(a.all<Message>().at(0).transitional);
-  SUBCASE("one returns") {
+  if (does_one_return) {
     enter(b, &a);
     text += "x";
   }
-  SUBCASE("none returns") {}
   run(2s);
   CHECK(a.state == text + "y");
   CHECK(!a.all<Message>().back().transitional);
