@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <iterator>
 
-#include "base/features.h"
 #include "base/mutant.h"
 
 namespace lockd {
@@ -59,11 +58,6 @@ void CallerCommand::on_list(base::Instant sent, const protocol::CallerList& list
   const bool is_recent = list.age && (*list.age <= base::elapsed_at_least(began_, sent) ||
                                       MUTANT("caller_command_reads_old_list"));
   if (!is_recent || (!list.is_done && !MUTANT("caller_command_reads_before_done"))) return;
-  if (!list.is_supported) {
-    result_ = base::error("the cluster format does not support callers yet; " +
-                          std::string(base::kFinishUpdate));
-    return;
-  }
   // The refusal may have come from a moment without a quorum, so the request gets a second chance.
   if (request_ && list.version == request_->from) {
     is_reading_ = false;
