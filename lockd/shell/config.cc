@@ -359,8 +359,9 @@ class ConfigReader {
     config_.token_retransmit =
         table.duration("token_retransmit_ms", milliseconds(1), token / 4,
                        std::max(token / (storm ? 40 : 150), milliseconds(1)));
+    // lockd-web refuses an unknown token only after the next rotation, and clients wait for that.
     config_.token_hold = table.duration("token_hold_ms", milliseconds(1), hold_max,
-                                        storm ? std::min(hold_max, token / 20) : hold_max);
+                                        std::min(hold_max, storm ? token / 20 : milliseconds(500)));
     config_.consensus_timeout = table.duration("consensus_timeout_ms", token / 2, 10 * token,
                                                storm ? token * 3 / 5 : token * 6 / 5);
     config_.lease_margin =

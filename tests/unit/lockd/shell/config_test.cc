@@ -97,6 +97,14 @@ TEST_CASE("the other times follow the token timeout and the lease") {
   CHECK(config->lease_margin == milliseconds(400));
 }
 
+TEST_CASE("an idle ring rotates twice a second, however long the token timeout is") {
+  const auto config = parse_config(
+      kHead + kClusterTable + "[timing]\ntoken_timeout_ms = 10000\nlease_ms = 60000\n" + kNodes,
+      "f");
+  REQUIRE_MESSAGE(config, config.error());
+  CHECK(config->token_hold == milliseconds(500));
+}
+
 TEST_CASE("the fast profile has a third of the times, and a lease that outlasts a failure") {
   const auto config =
       parse_config(kHead + kClusterTable + "profile = \"fast\"\n" + kNodes, "lockd.toml");
