@@ -656,7 +656,7 @@ std::vector<std::string> changed_keys(const Config& before, const Config& after)
       if (setting.table == "node" && setting.key == "addresses") continue;
       if (setting.table == "network" && setting.key == "datagram_bytes") continue;
       if (setting.table == "agents" && setting.key == "refuse") continue;
-      if (setting.key == "lease_max_ms") continue;
+      if (setting.key == "lease_max_ms" || setting.key == "saved_table") continue;
       const std::string& table = setting.table == "node" ? node : setting.table;
       values[(table.empty() ? "" : "[" + table + "] ") + setting.key] = setting.value;
     }

@@ -27,6 +27,7 @@
 #include "lockd/shell/dev_node.h"
 #include "lockd/shell/disk/record_migration.h"
 #include "lockd/shell/disk/record_store.h"
+#include "lockd/shell/disk/saved_table_file.h"
 #include "lockd/shell/init.h"
 #include "lockd/shell/inventory.h"
 #include "lockd/shell/log/evs_trace.h"
@@ -112,6 +113,8 @@ int check_reload(const Options& options) {
   const auto config = load(options.check, false);
   if (!config) return EX_CONFIG;
   lockd::become_owner(*config);
+  if (const std::string advice = lockd::advice_on_saved_table(*config); !advice.empty())
+    std::fprintf(stderr, "%s\n", advice.c_str());
   const auto keys = lockd::load_keys(*config);
   return keys ? EX_OK : fail(EX_CONFIG, keys.error());
 }

@@ -424,6 +424,9 @@ void Service::stop() {
   const Instant now = base::read_clocks();
   if (stage_ == Stage::serving && !ended_) {
     stage_ = Stage::waiting_to_stop;
+    // The successor will look for a file that has been named since the last reload.
+    if (const auto next = load_config(config_.source); next && !next->saved_table.empty())
+      saved_table_->configure(*next);
     daemon_->prepare_stop(now);
     unsettled_ = true;
     return;

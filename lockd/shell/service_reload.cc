@@ -76,6 +76,7 @@ bool Service::reread_configuration() {
   }
   if (agents_ != nullptr && members_) agents_->set_members(*members_, addresses_->book());
   if (members_) members_file_->write(*members_, addresses_->book());
+  saved_table_->configure(*config);
   config_.agents_refused = config->agents_refused;
   if (agents_ != nullptr) agents_->refuse(config->agents_refused);
   if (!keys.empty())

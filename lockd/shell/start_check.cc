@@ -20,6 +20,7 @@
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/disk/disk_probe.h"
 #include "lockd/shell/disk/record_store.h"
+#include "lockd/shell/disk/saved_table_file.h"
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/ring/ring_addresses.h"
 #include "lockd/shell/ring/ring_member.h"
@@ -70,6 +71,8 @@ class RestartCheck {
     check_own_address();
     check_address_list();
     check_socket();
+    if (std::string advice = advice_on_saved_table(config_); !advice.empty())
+      add(std::move(advice));
     if (!config_.agents_listen.empty()) check_agents();
     if (!config_.dlm_tree.empty()) check_dlm_tree();
     return std::move(found_);
@@ -270,6 +273,8 @@ StartCheck check_start(const Config& config) {
   }
   if (const auto listens = ClientServer::check(config.socket); !listens)
     found.errors.push_back(listens.error());
+  if (std::string advice = advice_on_saved_table(config); !advice.empty())
+    found.errors.push_back(std::move(advice));
   if (!config.agents_listen.empty()) {
     if (const auto listens = AgentListener::check(config); !listens)
       found.errors.push_back(listens.error());

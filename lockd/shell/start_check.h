@@ -10,7 +10,7 @@
 namespace lockd {
 
 struct StartCheck {
-  std::vector<std::string> errors;    // Each makes the start fail, and says what to do.
+  std::vector<std::string> errors;  // Each costs the start or the saved table, and says what to do.
   std::vector<std::string> warnings;  // Problems that do not prevent the start.
 };
 
