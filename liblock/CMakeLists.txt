@@ -53,6 +53,7 @@ add_library(liblock_objects OBJECT
   api/client_locks.cc
   api/client_renewal.cc
   api/deadlock_log.cc
+  api/default_label.cc
   api/defaults.cc
   api/due.cc
   api/failure_queries.cc

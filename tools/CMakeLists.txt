@@ -39,6 +39,7 @@ ringlock_library(lockctl_parts
     lockctl/restart_verbs.cc
     lockctl/revoke_verb.cc
     lockctl/rules_verb.cc
+    lockctl/run/background.cc
     lockctl/run/cgroup.cc
     lockctl/run/child.cc
     lockctl/run/descendants.cc
@@ -110,11 +111,13 @@ ringlock_program(lockctl
     lockctl/run/obstacles.cc
     lockctl/run/patience.cc
     lockctl/run/run.cc
+    lockctl/run/service.cc
     lockctl/run/wrapped.cc
     lockctl/setup/agent.cc
     lockctl/top/top.cc
   LINKS lockctl_parts lockd_authority lockd_recovery ncurses)
 set_target_properties(lockctl PROPERTIES PORTABLE ON)
+target_compile_definitions(lockctl PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 
 ringlock_install(lockctl lockd lockd-agent lockd-web)
 

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <fstream>
 #include <string_view>
 
 namespace liblock {
@@ -35,16 +34,6 @@ std::optional<std::vector<std::string>> socket_paths(const char* given) {
   });
   if (!fit || paths.size() > kSocketsMax) return std::nullopt;
   return paths;
-}
-
-std::string command_line() {
-  std::ifstream file("/proc/self/cmdline", std::ios::binary);
-  std::string words(protocol::kCommandBytesMax, '\0');
-  file.read(words.data(), static_cast<std::streamsize>(words.size()));
-  words.resize(static_cast<std::size_t>(file.gcount()));
-  while (!words.empty() && words.back() == '\0') words.pop_back();
-  std::replace(words.begin(), words.end(), '\0', ' ');
-  return words;
 }
 
 bool without_thread() {

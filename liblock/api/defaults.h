@@ -15,9 +15,6 @@ namespace liblock {
 constexpr std::size_t kSocketsMax = 8;
 std::optional<std::vector<std::string>> socket_paths(const char* given);
 
-// The words of the command line, as `ps` shows them.
-std::string command_line();
-
 // Whether the environment's LIBLOCK_NO_THREAD says that clients have no thread of their own.
 bool without_thread();
 

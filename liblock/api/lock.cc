@@ -10,6 +10,7 @@
 
 #include "liblock/api/arguments.h"
 #include "liblock/api/copy_text.h"
+#include "liblock/api/default_label.h"
 #include "liblock/api/defaults.h"
 #include "liblock/api/handle.h"
 #include "liblock/api/owner.h"
@@ -38,7 +39,7 @@ int connect(const lock_options* options, lock_client** client) {
   auto paths = liblock::socket_paths(given.socket_path);
   if (!paths || given.answer_timeout_ms < 0 || given.silence_ms < 0) return LOCK_ERROR_INVALID;
   wanted.socket_paths = std::move(*paths);
-  wanted.command = given.command != nullptr ? given.command : liblock::command_line();
+  wanted.command = given.command != nullptr ? given.command : liblock::default_label();
   wanted.query_only = given.query_only != 0;
   wanted.quorum_now = given.quorum_now != 0;
   wanted.under_rights = given.no_rights == 0;

@@ -5,7 +5,7 @@
 set(own_folder ${CMAKE_INSTALL_LIBDIR}/ringlock-corosync)
 
 # What all handles have in common, and what of ../api/ they need.
-ringlock_library(corosync_handle SOURCES handle.cc ../api/defaults.cc LINKS liblock_core base)
+ringlock_library(corosync_handle SOURCES handle.cc ../api/default_label.cc ../api/defaults.cc LINKS liblock_core base)
 
 function(corosync_library name version node functions)
   set(map ${CMAKE_CURRENT_BINARY_DIR}/lib${name}.map)

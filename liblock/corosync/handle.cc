@@ -10,6 +10,7 @@
 #include <string>
 
 #include "liblock/api/clocks.h"
+#include "liblock/api/default_label.h"
 #include "liblock/api/defaults.h"
 #include "liblock/api/version_error.h"
 
@@ -39,7 +40,7 @@ liblock::protocol::Instance drawn_instance() {
 }  // namespace
 
 Handle::Handle(protocol::HelloKind kind)
-    : machine_(drawn_instance(), liblock::command_line(), kind),
+    : machine_(drawn_instance(), liblock::default_label(), kind),
       has_groups_(kind == protocol::HelloKind::evs) {}
 
 // ---- Beginning and end ----

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "liblock/api/copy_text.h"
+#include "liblock/api/default_label.h"
 #include "liblock/api/defaults.h"
 #include "liblock/evs/evs_instance.h"
 
@@ -62,7 +63,7 @@ int open(const lock_evs_options* options, lock_evs** evs) {
   if (!paths || given.answer_timeout_ms < 0) return LOCK_ERROR_INVALID;
   liblock::EvsOptions wanted;
   wanted.socket_paths = std::move(*paths);
-  wanted.command = given.command != nullptr ? given.command : liblock::command_line();
+  wanted.command = given.command != nullptr ? given.command : liblock::default_label();
   if (given.answer_timeout_ms > 0) {
     wanted.answer_timeout = std::chrono::milliseconds(given.answer_timeout_ms);
   }

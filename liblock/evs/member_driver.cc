@@ -22,6 +22,7 @@
 
 #include "base/os/note_file.h"
 #include "liblock/api/clocks.h"
+#include "liblock/api/default_label.h"
 #include "liblock/api/defaults.h"
 #include "liblock/api/owner.h"
 #include "liblock/api/quiet_thread.h"
@@ -420,7 +421,7 @@ MemberResult<std::shared_ptr<MemberDriver>> MemberDriver::start(MemberOptions op
   if (!paths || paths->empty())
     return invalid("specify 1 to 8 socket paths of at most 107 bytes each");
   std::memcpy(config.group.bytes.data(), options.group, group_bytes);
-  config.command = options.command != nullptr ? options.command : command_line();
+  config.command = options.command != nullptr ? options.command : default_label();
   config.name = options.name != nullptr ? options.name : program_invocation_short_name;
   config.pid = static_cast<std::uint32_t>(getpid());
   config.answer_timeout = options.answer_timeout;

@@ -112,7 +112,7 @@ HttpResponse Site::answer(const HttpRequest& request) const {
           json_of(liblock::reports::Failure{liblock::reports::kPermission, why})};
 }
 
-// The API shows names and command lines. A client without credentials is on this machine, and gets
+// The API shows names and labels. A client without credentials is on this machine, and gets
 // no more than the daemon's socket would give its user. Metrics that ignore a name reveal whether
 // it is in use.
 std::string Site::why_hidden(const HttpRequest& request) const {

@@ -52,6 +52,7 @@ endforeach()
 
 foreach(name addresses agent_admin bad_input_client barrier commands corosync corosync_files corosync_keys corosync_order
     corosync_quorum cpu_quota ctdb evs evs_trace fencing_tokens format_hold job_limits join key_rotation
+    background labels
     libcman libdlm links lock_commands lockctl lost_majority lvmlockd members members_guards promise python relay relay_tcp rules
     alerts names passive planned_stop setup slow_disk startup waits)
   ringlock_pytest(${name} ${name}_test.py)

@@ -181,6 +181,9 @@ def test_long_messages_and_slow_readers(start_cluster):
         check(all(len(m["message"]) == 1024 * 1024 for m in slow.messages()), "cut")
         ended = cluster.lockctl(1, "evs", "send", "chat", input="y" * (1024 * 1024 + 1))
         check(ended.returncode == 64, f"too long: {ended}")
+        for source, code in ("/dev/zero", 64), ("/", 70):
+            ended = h.run("sh", "-c", f'"$@" <{source}', "sh", h.LOCKCTL, "--socket", cluster.socket(1), "evs", "send", "chat")
+            check(ended.returncode == code, f"{source}: {ended}")
         cluster.check_well()
 
 

@@ -103,7 +103,7 @@ def test_a_nested_call_waits_for_an_unrelated_holder(node, start_cluster, outer,
 
 
 def test_a_background_process_waits_for_a_job_that_has_exited(node):
-    script = '(while [ -e /proc/$PPID ]; do sleep 0.05; done; exec "$@") &'
+    script = """setsid -f sh -c 'while [ -e /proc/$0 ]; do sleep 0.05; done; exec "$@"' $PPID "$@\""""
     command = [*nested(node.socket(1), "a -n --hold-at-least 1h --"), "sh", "-c", script, "sh",
                *nested(node.socket(1), "a -- echo done")]
     with at_terminal(command) as (process, messages):

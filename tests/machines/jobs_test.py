@@ -89,6 +89,20 @@ def test_the_timer_runs_the_job_on_one_machine_and_fails_on_none(lab):
     assert (lab.share / "ran").read_text() == f"{winner}\n"
 
 
+def test_only_a_service_that_systemd_restarts_terminates_what_its_command_leaves_behind(node):
+    for number, (options, code, terminates) in enumerate([
+            ("-p Restart=always", 0, True), ("-p Restart=on-failure", 1, True), ("-p Restart=on-failure -p Type=oneshot", 1, True),
+            ("-p Restart=on-failure -p Type=oneshot", 0, False), ("-p Restart=no", 1, False), ("-p Type=oneshot", 0, False)]):
+        node.do(f"systemd-run --no-block --unit job{number} -p RestartSec=1h {options} "
+                f"lockctl run job{number} -- sh -c 'sleep 1000 & exit {code}'")
+        if terminates:
+            node.await_output(f"systemctl show job{number}", "SubState=auto-restart")
+            node.do(f"lockctl run job{number} -n -- true")
+        else:
+            node.await_output(f"journalctl -u job{number}", "until its background processes have exited")
+            node.do(f"lockctl run job{number} -n -- true", code=75)
+
+
 # ---- Limits ----
 
 # The kernel shows a limit only if the memory controller is enabled for the cgroups of the machine. Otherwise this script puts

@@ -4,6 +4,10 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <format>
 #include <iostream>
 #include <memory>
 #include <utility>
@@ -125,14 +129,21 @@ base::Result<void, Failure> evs_send(const EvsSendOptions& options, const std::s
     error = send_one(evs, guarantee, groups, message);
     return base::Result<void, Failure>{};
   };
-  std::string line;
   for (const std::string& message : options.messages) {
     if (error != 0) break;
     if (const auto sent = send(message); !sent) return sent;
   }
-  while (options.messages.empty() && error == 0 && std::getline(std::cin, line)) {
-    if (const auto sent = send(line); !sent) return sent;
+  // There is room for one byte too many and a null byte, so send() refuses a line that is cut.
+  std::string line(options.messages.empty() ? LOCK_EVS_MESSAGE_BYTES_MAX + 2 : 0, '\0');
+  while (options.messages.empty() && error == 0 && std::cin.peek() != EOF) {
+    std::cin.getline(line.data(), std::ssize(line));
+    const auto bytes = static_cast<std::size_t>(std::cin.gcount()) - (std::cin.good() ? 1 : 0);
+    if (std::ferror(stdin) != 0) break;
+    if (const auto sent = send(line.substr(0, bytes)); !sent) return sent;
   }
+  if (std::ferror(stdin) != 0)
+    return base::error(
+        Failure{kInternal, std::format("cannot read standard input: {}", std::strerror(errno))});
   while (error == 0) {
     error = lock_evs_flush(evs, -1);
     if (error != LOCK_ERROR_TRY_AGAIN) break;

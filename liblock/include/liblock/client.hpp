@@ -25,7 +25,7 @@ namespace ringlock {
 
 struct options {
   std::string socket_path;                      // If empty, LOCKD_SOCKET or the default.
-  std::string command;                          // If empty, the command line.
+  std::string command;                          // If empty, the program's name.
   std::chrono::milliseconds answer_timeout{0};  // Zero selects the default.
   bool own_thread = true;                       // See lock_options.no_thread.
   std::chrono::milliseconds silence{0};         // See lock_options.silence_ms.

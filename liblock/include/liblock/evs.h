@@ -232,7 +232,7 @@ typedef struct lock_evs_options {
    * connection is used. */
   const char* socket_path;
 
-  /* The label that identifies the client in listings. NULL selects the command line. */
+  /* The label that identifies the client in listings. NULL selects the program's name. */
   const char* command;
 
   /* How long lock_evs_open(), lock_evs_join() and lock_evs_leave() wait for the daemon's reply. 0

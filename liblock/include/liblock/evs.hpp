@@ -137,7 +137,7 @@ struct view {
 
 struct evs_options {
   std::string socket_path = {};                 // If empty, LOCKD_SOCKET or the default.
-  std::string command = {};                     // If empty, the command line.
+  std::string command = {};                     // If empty, the program's name.
   std::chrono::milliseconds answer_timeout{0};  // Zero selects the default.
   std::function<void(const delivery&)> deliver = {};
   std::function<void(const configuration&)> configure = {};

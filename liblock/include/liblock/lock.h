@@ -146,7 +146,7 @@ typedef struct lock_options {
   const char* socket_path;
 
   /* The label that identifies the holder in listings, truncated to 64 bytes. NULL selects the
-   * command line of the process, which all users of the cluster can then read. */
+   * name of the program, and of its script, without arguments. */
   const char* command;
 
   /* How long lock_connect(), lock_try(), lock_release() and queries wait for the daemon's reply. 0

@@ -20,7 +20,7 @@ constexpr std::size_t kFailuresVisitedMax = 4096;
 // The label of a failure is shown if the reader may see one of its first so many locks.
 constexpr std::size_t kLocksForLabel = 16;
 
-// The label is usually the command line of the failed holder.
+// The label that the failed holder has chosen may mention a hidden name.
 bool may_see_label(const State& table, const Reader& reader, SessionId id) {
   const std::string& lockspace = table.failures().find(id)->lockspace;
   if (reader.may_see_everything(lockspace)) return true;

@@ -94,7 +94,7 @@ class WatcherClients::Recipient final : public Watchers::Recipient {
   }
   std::size_t unread() const override { return connection_.wire.unwritten_bytes(); }
 
-  // A session's command line may belong to the holder of a hidden lock, and may contain its name.
+  // A session's label may belong to the holder of a hidden lock, and may contain its name.
   void send(const protocol::Response& event) override {
     const auto* session = std::get_if<protocol::SessionWatched>(&event);
     if (session == nullptr || reader_.may_see_everything()) return clients_.tell(id_, event);

@@ -30,7 +30,7 @@ ringlock_test(liblock_group_test MUTABLE SOURCES group_grants_test.cc group_memb
 ringlock_test(liblock_test
   SOURCES
     api_barriers_test.cc due_test.cc
-    deadlock_log_test.cc hot_locks_test.cc
+    deadlock_log_test.cc default_label_test.cc hot_locks_test.cc
     loss_alarm_test.cc owner_test.cc
     api_cancellation_test.cc
     api_lockspaces_test.cc
@@ -39,7 +39,7 @@ ringlock_test(liblock_test
     # Hidden in the library.
     ${PROJECT_SOURCE_DIR}/liblock/api/deadlock_log.cc ${PROJECT_SOURCE_DIR}/liblock/api/due.cc
     ${PROJECT_SOURCE_DIR}/liblock/api/defaults.cc ${PROJECT_SOURCE_DIR}/liblock/api/loss_alarm.cc
-    ${PROJECT_SOURCE_DIR}/liblock/api/owner.cc
+    ${PROJECT_SOURCE_DIR}/liblock/api/default_label.cc ${PROJECT_SOURCE_DIR}/liblock/api/owner.cc
   LINKS liblock liblock_core barrier dlm base)
 string(JOIN " " example_command ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:liblock_example>)
 target_compile_definitions(liblock_test PRIVATE LIBLOCK_EXAMPLE="${example_command}")

@@ -39,8 +39,8 @@ constexpr base::Duration kJobLease = std::chrono::seconds(15);
 struct RunOptions {
   std::string name;
   std::vector<std::string> command;
-  std::string
-      label;  // What others see instead of the command, or what a leader says; empty: the command.
+  std::string label;  // What others see, or what a leader says; empty: the default label.
+  bool is_election = false;
   base::LockMode mode = base::LockMode::ex;
   unsigned slots = 0;                  // Of a semaphore; 0: a usual lock.
   std::optional<base::Duration> wait;  // None: until the lock is ours. 0: not at all.
@@ -405,6 +405,8 @@ struct CallersOptions {
 
 struct MayStopOptions {
   base::Duration wait{0};
+  bool restart = false;  // Only the daemon stops, and it returns at once.
+  std::optional<std::uint64_t> locks_max;
 };
 
 using Verb =

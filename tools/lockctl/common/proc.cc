@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
+#include <format>
 
 #include "liblock/reports/name.h"
 #include "tools/lockctl/common/using_reports.h"
@@ -35,6 +36,12 @@ std::string described(pid_t pid) {
   }
   if (command.size() > kCommandShown) command = command.substr(0, kCommandShown) + "...";
   return std::to_string(pid) + (command.empty() ? "" : " (" + printable(command) + ")");
+}
+
+std::string described(std::span<const pid_t> pids, std::size_t unnamed) {
+  std::string names;
+  for (const pid_t pid : pids) names += (names.empty() ? "" : ", ") + described(pid);
+  return unnamed == 0 ? names : std::format("{} and {} more", names, unnamed);
 }
 
 void close_all_except(std::vector<int> kept) {

@@ -3,6 +3,8 @@
 
 #include <sys/types.h>
 
+#include <cstddef>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -13,6 +15,9 @@ std::string read_of(pid_t pid, const char* file);
 
 // Describes a process for messages: its pid and, in brackets, its command.
 std::string described(pid_t pid);
+
+// The same for a list, which omits `unnamed` further processes.
+std::string described(std::span<const pid_t> pids, std::size_t unnamed);
 
 // Closes all other descriptors of this process. Before Linux 5.9, this needs /proc.
 void close_all_except(std::vector<int> kept);

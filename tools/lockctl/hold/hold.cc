@@ -9,11 +9,13 @@
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
+#include <format>
 #include <iterator>
 #include <system_error>
 #include <utility>
 #include <vector>
 
+#include "liblock/api/default_label.h"
 #include "liblock/reports/failure.h"
 #include "liblock/reports/name.h"
 #include "liblock/reports/range.h"
@@ -195,7 +197,12 @@ base::Result<void, Failure> hold(const LockOptions& options, const HoldPlace& pl
   plan.workers = caller.workers();
   if (*followed) plan.followed.emplace(std::move(**followed));
   plan.wanted.holder = std::string(program_invocation_short_name) + " lock";
-  if (plan.followed) plan.wanted.holder += ", for " + plan.followed->text();
+  if (plan.followed) {
+    const Process& owner = plan.followed->process();
+    const std::string label =
+        liblock::default_label(owner.command, std::format("/proc/{}/cwd", owner.pid));
+    plan.wanted.holder += std::format(", for {}: {}", owner.pid, label);
+  }
   plan.wanted.socket = place.socket;
   plan.wanted.lockspace = place.lockspace;
   plan.wanted.name = options.name;

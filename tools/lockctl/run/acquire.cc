@@ -82,10 +82,10 @@ Failure no_holder() {
 }
 
 Failure held_by_ancestor(const std::string& name, pid_t ancestor) {
-  return {kUsage, printable(name) + " is held by an ancestor of this process, " +
-                      described(ancestor) +
-                      ", so waiting for it would deadlock. Take the lock in only one place, or use "
-                      "--wait if the ancestor does not wait for this command"};
+  return {kUsage,
+          printable(name) + " is held by an ancestor of this process, " + described(ancestor) +
+              ", so waiting for it would deadlock. Take the lock in only one place. A command "
+              "that should get it after the ancestor needs setsid and --wait"};
 }
 
 class Acquisition {

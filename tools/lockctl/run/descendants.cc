@@ -28,37 +28,6 @@ constexpr std::size_t kTogether = 256;  // Descriptors at a time.
 constexpr unsigned long kExiting = 4;   // PF_EXITING, in the flags of proc(5).
 constexpr int kRoundsMax = 4;           // A job that keeps forking has new processes in every walk.
 
-std::optional<Descendant> look_at(pid_t pid) {
-  const std::string stat = read_of(pid, "stat");
-  const std::size_t name_end = stat.rfind(')');  // The name may have brackets too.
-  if (name_end == std::string::npos) return std::nullopt;
-  Descendant found;
-  found.pid = pid;
-  char state = 0;
-  unsigned long flags = 0;
-  long threads = 0;
-  unsigned long long started = 0;
-  unsigned long pending = 0;
-  int exit_status = 0;
-  // Fields 3 to 52 of proc(5).
-  const int read = std::sscanf(stat.c_str() + name_end + 1,
-                               " %c %d %d %*s %*s %*s %lu"                     // flags
-                               " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %ld"  // num_threads
-                               " %*s %llu"                                     // starttime
-                               " %*s %*s %*s %*s %*s %*s %*s %*s %lu"          // signal
-                               " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s"
-                               " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d",  // exit_code
-                               &state, &found.parent, &found.group, &flags, &threads, &started,
-                               &pending, &exit_status);
-  if (read < 7) return std::nullopt;
-  found.started = started;
-  // Where the first thread has ended and others go on, the process looks like a zombie.
-  found.ended = (state == 'Z' && threads <= 1) || state == 'X';
-  found.dying = (pending & 1UL << (SIGKILL - 1)) != 0 || exit_status == SIGKILL ||
-                ((flags & kExiting) != 0 && threads <= 1);
-  return found;
-}
-
 // The process or thread ids that a directory of /proc lists.
 std::vector<pid_t> ids_in(const std::string& path) {
   std::vector<pid_t> ids;
@@ -111,10 +80,41 @@ int hold(const Descendant& process) {
 
 }  // namespace
 
-std::vector<Descendant> descendants(bool with_ended) {
+std::optional<Descendant> look_at(pid_t pid) {
+  const std::string stat = read_of(pid, "stat");
+  const std::size_t name_end = stat.rfind(')');  // The name may have brackets too.
+  if (name_end == std::string::npos) return std::nullopt;
+  Descendant found;
+  found.pid = pid;
+  char state = 0;
+  unsigned long flags = 0;
+  long threads = 0;
+  unsigned long long started = 0;
+  unsigned long pending = 0;
+  int exit_status = 0;
+  // Fields 3 to 52 of proc(5).
+  const int read = std::sscanf(stat.c_str() + name_end + 1,
+                               " %c %d %d %d %*s %*s %lu"                      // flags
+                               " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %ld"  // num_threads
+                               " %*s %llu"                                     // starttime
+                               " %*s %*s %*s %*s %*s %*s %*s %*s %lu"          // signal
+                               " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s"
+                               " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d",  // exit_code
+                               &state, &found.parent, &found.group, &found.session, &flags,
+                               &threads, &started, &pending, &exit_status);
+  if (read < 8) return std::nullopt;
+  found.started = started;
+  // Where the first thread has ended and others go on, the process looks like a zombie.
+  found.ended = (state == 'Z' && threads <= 1) || state == 'X';
+  found.dying = (pending & 1UL << (SIGKILL - 1)) != 0 || exit_status == SIGKILL ||
+                ((flags & kExiting) != 0 && threads <= 1);
+  return found;
+}
+
+std::vector<Descendant> descendants(bool with_ended, pid_t root) {
   ProcessTree tree;
   std::vector<Descendant> below;
-  std::set<pid_t> known = {::getpid()};
+  std::set<pid_t> known = {root};
   const auto add_children_of = [&](pid_t parent) {
     for (const pid_t child : tree.children_of(parent)) {
       if (known.contains(child)) continue;
@@ -127,7 +127,7 @@ std::vector<Descendant> descendants(bool with_ended) {
   // A walk can miss a process whose parent or sibling exits meanwhile, so it is repeated.
   for (int walks = 0; walks < kRoundsMax; ++walks) {
     const std::size_t before = below.size();
-    add_children_of(::getpid());
+    add_children_of(root);
     for (std::size_t next = 0; next < below.size();) add_children_of(below[next++].pid);
     if (below.size() == before) break;
   }

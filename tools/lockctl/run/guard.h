@@ -45,6 +45,7 @@ struct GuardNews {
   static constexpr std::size_t kPidsMax = 16;
 
   // The command itself.
+  pid_t command = 0;
   bool ended = false;
   int exit_code = 0;       // As a shell would say it: its own, or 128 + N if signal N ended it.
   bool signalled = false;  // A signal ended it.
@@ -137,6 +138,7 @@ class Guard {
   Ending wait();
 
   pid_t group() const { return group_; }
+  pid_t pid() const { return pid_; }
 
  private:
   void give(const GuardOrder& order, int descriptor = -1);

@@ -118,7 +118,7 @@ GuardProcess::GuardProcess(int orders, const GuardTerms& terms, const Cgroup* cg
 
 void GuardProcess::run(const Start& start, pid_t group, int failure) {
   group_ = group;
-  command_ = start();
+  news_.command = command_ = start();
   close(failure);
   if (command_ < 0) _exit(kLeftAlone);
   // A pipeline that reads our output must see its end with the command's, not with ours.
@@ -214,7 +214,7 @@ void GuardProcess::keep_open(int connection) {
 void GuardProcess::terminate_rest() const {
   std::vector<Descendant> rest = descendants();
   std::erase_if(rest, [this](const Descendant& one) { return one.group == terminated_group_; });
-  send_signal(rest, SIGTERM);
+  if (!is_rest_terminated_) send_signal(rest, SIGTERM);
   send_signal(rest, SIGCONT);
 }
 
@@ -229,6 +229,7 @@ void GuardProcess::pass_on(const Signal& signal) {
   const pid_t group = group_of_command();
   if (command_ == 0) {
     send_signal(descendants(), signal.number);
+    is_rest_terminated_ |= signal.number == SIGTERM;
   } else if (group > 0 && is_for_group(signal)) {
     ::kill(-group, signal.number);
     if (signal.number == SIGTERM) terminated_group_ = group;

@@ -58,9 +58,10 @@ class GuardProcess {
   base::Duration grace_;
   const Cgroup* cgroup_;
   Family family_;
-  pid_t group_ = 0;             // The group in which the command was started.
-  pid_t command_ = 0;           // 0 once it is reaped.
-  pid_t terminated_group_ = 0;  // The group that has already received SIGTERM.
+  pid_t group_ = 0;                  // The group in which the command was started.
+  pid_t command_ = 0;                // 0 once it is reaped.
+  pid_t terminated_group_ = 0;       // The group that has already received SIGTERM.
+  bool is_rest_terminated_ = false;  // All processes have received it since the command exited.
   KillSwitch first_group_switch_;
   KillSwitch own_group_switch_;  // A command such as timeout(1) creates its own group.
   base::Instant until_{};

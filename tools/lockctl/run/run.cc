@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/os/clocks.h"
+#include "liblock/api/default_label.h"
 #include "liblock/api/handle.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/failure.h"
@@ -25,12 +26,6 @@ namespace {
 
 constexpr int kTimedOut = 124;  // The exit code of timeout(1).
 
-std::string joined(const std::vector<std::string>& words) {
-  std::string out;
-  for (const std::string& word : words) out += (out.empty() ? "" : " ") + word;
-  return out;
-}
-
 // What became of a command whose lock was lost.
 std::string fate(const Ran& ran) {
   const std::string done = ran.frozen ? "stopped" : "terminated";
@@ -39,10 +34,8 @@ std::string fate(const Ran& ran) {
       return "; the command was " + done +
              ", but a process that it started is still running and is not visible in /proc";
     }
-    std::string names;
-    for (const pid_t pid : ran.ending.pids) names += (names.empty() ? "" : ", ") + described(pid);
-    if (ran.ending.unnamed > 0) names += " and " + std::to_string(ran.ending.unnamed) + " more";
-    return "; the command was " + done + ", but these processes are still running: " + names;
+    return "; the command was " + done + ", but these processes are still running: " +
+           described(ran.ending.pids, ran.ending.unnamed);
   }
   if (ran.ending.late) return ", and the command was " + done + " too late";
   return "; the command was " + done + " in time";
@@ -90,7 +83,7 @@ bool set_hold_if_possible(const RunOptions& options, Held& held) {
 
 // Runs the command, and gives the lock back when it is due.
 base::Result<RunReport, Failure> run_under(const RunOptions& options, const Wanted& wanted,
-                                           Held held, bool to_tell) {
+                                           const Service& service, Held held, bool to_tell) {
   const bool keeps_lock = options.hold_at_least && !options.return_at_once;
   const bool has_hold = keeps_lock && set_hold_if_possible(options, held);
   const base::Duration granted = base::read_clock(CLOCK_BOOTTIME);
@@ -100,7 +93,7 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, const Want
     if (has_hold) held.client->client.end_own_holds(held.grant);
     lock_release(held.client.get(), &held.grant);
   };
-  Wrapped wrapped(options, held, to_tell);
+  Wrapped wrapped(options, service, held, to_tell);
   const auto ran = wrapped.run();
   if (!ran) {
     if (!options.recovery) release();
@@ -164,7 +157,7 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
   wanted.socket = socket;
   wanted.lockspace = lockspace;
   wanted.name = options.name;
-  wanted.holder = options.label.empty() ? joined(options.command) : options.label;
+  wanted.holder = options.label.empty() ? liblock::default_label(options.command) : options.label;
   wanted.mode = static_cast<lock_mode>(options.mode);
   wanted.slots = options.slots;
   wanted.wait = options.wait;
@@ -174,6 +167,7 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
   wanted.recovery = options.recovery;
   wanted.tell_failures = !json && !options.quiet;
   wanted.tell = wanted.tell_failures && isatty(STDERR_FILENO) == 1;
+  const Service service = find_own_service();
   const base::Duration asked = base::read_clock(CLOCK_BOOTTIME);
   auto held = acquire(wanted);
   if (!held) {
@@ -191,7 +185,7 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
       return base::error(set.error());
   }
   const base::Duration waited = base::read_clock(CLOCK_BOOTTIME) - asked;
-  auto report = run_under(options, wanted, std::move(*held), !json);
+  auto report = run_under(options, wanted, service, std::move(*held), !json);
   if (report) report->waited = waited;
   return report;
 }

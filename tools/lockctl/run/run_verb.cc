@@ -19,7 +19,8 @@ constexpr const char* kRunFooter = R"(Examples:
 With the same crontab entry on several machines, only one of them runs the job:
   0 3 * * * lockctl run backup -n --quiet --hold-at-least 30s -- ./backup.sh
 
-The command gets LOCK_NAME, LOCK_TOKEN and LOCK_MODE in its environment.
+The command gets LOCK_NAME, LOCK_TOKEN and LOCK_MODE in its environment. The lock is held until the
+command and its background processes have exited. Daemons count only with --until-all-end.
 
 If a retained lock or a cold start of a retaining lockspace is in the way, lockctl says which command
 ends the wait. The lock does not count as busy then, so -n and --wait fail with 69.
@@ -39,7 +40,8 @@ constexpr const char* kElectFooter = R"(Examples:
   lockctl leader web                                  prints the leader's value: 10.0.0.1:80
 
 This candidate is the leader while the command runs. If it loses the leadership, the command is
-terminated before another candidate takes over. When the command exits, the candidate withdraws.
+terminated before another candidate takes over. When the command exits, its remaining processes
+are terminated, and the candidate withdraws.
 
 The command gets LOCK_NAME and LOCK_TOKEN in its environment. Each leader has a higher token than
 the one before.
@@ -75,8 +77,8 @@ void CommandOptions::add_names_to(CLI::App& verb, const std::string& name) {
 void CommandOptions::add_to(CLI::App& verb) {
   verb.add_flag("-q,--quiet", options_.quiet, "Print nothing if the lock is busy (for cron)");
   verb.add_flag("--until-all-end", options_.until_all_end,
-                "Keep the lock until every process that the command started has exited, including "
-                "background processes");
+                "Keep the lock until every process that the command started has exited, even "
+                "a daemon. Terminate none of them when the command exits");
   verb.add_option("--grace", grace_,
                   "How long the command has to exit if the lock is lost; this period ends before "
                   "the lease expires, and is at most half of it (default: 300ms)")
@@ -116,8 +118,8 @@ CLI::App* RunVerb::add_to(CLI::App& app) {
       ->type_name("N")
       ->check(CLI::Range(1, LOCK_SLOTS_MAX));
   verb->add_option("--label", label_,
-                   "Text to show instead of the command line. Without it, all users of the "
-                   "cluster's daemons can read the command's arguments, including passwords")
+                   "The text that others see as the holder (default: the name of the program, and "
+                   "of its script)")
       ->type_name("TEXT")
       ->envname("LOCKCTL_LABEL");
   verb->add_option(
@@ -217,6 +219,7 @@ std::optional<Verb> ElectionVerbs::options() const {
   if (elect_->parsed()) {
     RunOptions options = command_.options();
     options.label = value_;
+    options.is_election = true;
     options.lease.length = duration_of(lease_).value_or(base::Duration(0));
     options.wait = request_.wait();
     return options;

@@ -8,6 +8,7 @@
 #include <array>
 #include <csignal>
 #include <cstdio>
+#include <print>
 #include <utility>
 
 #include "base/os/holder_clocks.h"
@@ -70,9 +71,9 @@ base::Result<Ran, Failure> Wrapped::run() {
     ran.revocation = held_.revocation();
   }
   ran.frozen = guard_.latest().frozen;
-  ran.exit_code = news_.exit_code;
+  ran.exit_code = background_ended_by_ != 0 ? kSignal + background_ended_by_ : news_.exit_code;
   ran.timed_out = timed_out_;
-  ran.died = was_interrupted() && news_.exit_code != 0;
+  ran.died = (was_interrupted() && ran.exit_code != 0) || (timed_out_ && background_);
   ran.asked_to_end = asked_to_end_ || (!timed_out_ && asks_to_end(news_.exit_code - kSignal));
   ran.had_terminal = had_terminal_;
   ran.has_terminal = terminal.is_ours();
@@ -125,7 +126,16 @@ Command Wrapped::command() const {
 bool Wrapped::is_over() const {
   if (guard_.has_ended()) return true;
   if (lost_ || !news_.ended) return false;
-  return news_.all_ended || !(options_.until_all_end || was_interrupted());
+  return news_.all_ended || (!must_end_rest() && background_ && background_->have_ended());
+}
+
+// A failover must not wait for a process that was left behind.
+bool Wrapped::must_end_rest() const {
+  if (timed_out_) return true;
+  if (!news_.ended || options_.until_all_end) return false;
+  return was_interrupted() || options_.is_election ||
+         (news_.exit_code == 0 ? service_.fails_over_after_success
+                               : service_.fails_over_after_failure);
 }
 
 // A command that was interrupted has not waited for its workers, so they are still part of the job.
@@ -134,14 +144,28 @@ bool Wrapped::was_interrupted() const {
          news_.exit_code == kSignal + SIGKILL || (got_hangup_ && news_.exit_code != 0);
 }
 
-// The kill is repeated, because a process may fork just before it dies.
+// The kill is repeated, because a process may fork just before it dies. A service that systemd is
+// stopping has its unit's time-out instead.
 void Wrapped::end_rest() {
   const base::Duration now = base::read_clock(CLOCK_BOOTTIME);
   if (!kill_rest_at_) {
     kill_rest_at_ = now + std::max(options_.grace, kRestGraceMin);
     guard_.terminate_rest();
-  } else if (now >= *kill_rest_at_) {
+  } else if (now >= *kill_rest_at_ && (timed_out_ || !is_stopped_by_systemd_)) {
     guard_.kill_rest();
+  }
+}
+
+void Wrapped::await_background() {
+  const base::Duration now = base::read_clock(CLOCK_BOOTTIME);
+  if (!background_) background_.emplace(guard_.pid(), news_.command, options_.until_all_end, now);
+  background_->look(now);
+  if (background_->have_ended()) return;
+  if (const auto names = warns_ ? background_->take_names(now) : std::nullopt) {
+    std::println(stderr,
+                 "lockctl: {}: the command has exited, and the lock is held until its background "
+                 "processes have exited too: {}",
+                 printable(options_.name), *names);
   }
 }
 
@@ -150,19 +174,28 @@ void Wrapped::attend(Terminal& terminal) {
   std::array<pollfd, 3> news = {{{lock_fd(held_.client.get()), POLLIN, 0},
                                  {signals_.fd(), POLLIN, 0},
                                  {guard_.fd(), POLLIN, 0}}};
-  const auto wake_at =
-      kill_rest_at_ ? base::read_clock(CLOCK_BOOTTIME) + kRestPollInterval : time_out_at_;
+  std::optional<base::Duration> wake_at = background_ ? background_->next_look() : time_out_at_;
+  if (kill_rest_at_ || (background_ && lost_))
+    wake_at = base::read_clock(CLOCK_BOOTTIME) + kRestPollInterval;
   ::poll(news.data(), news.size(), poll_timeout_ms(wake_at));
   lock_dispatch(held_.client.get());  // An error is the end of the lease: renew() sees it.
   renew();
-  while (const auto signal = signals_.next()) pass_on(*signal);
+  while (const auto signal = signals_.next()) {
+    pass_on(*signal);
+    if (signal->number == SIGTSTP && background_ && !lost_) stop_like(SIGTSTP, terminal);
+  }
   if (const auto latest = guard_.news()) heed(*latest, terminal);
   if (is_over()) return;
   if (time_out_at_ && base::read_clock(CLOCK_BOOTTIME) >= *time_out_at_) {
     time_out_at_.reset();
     timed_out_ = !lost_;
   }
-  if (!lost_ && (timed_out_ || (news_.ended && !options_.until_all_end))) end_rest();
+  if (lost_) return;
+  if (must_end_rest()) {
+    end_rest();
+  } else if (news_.ended) {
+    await_background();
+  }
 }
 
 void Wrapped::heed(const GuardNews& news, Terminal& terminal) {
@@ -193,8 +226,11 @@ void Wrapped::pass_on(const Signal& signal) {
 
 // SIGHUP may mean a new configuration.
 void Wrapped::note(const Signal& signal) {
-  if (asks_to_end(signal.number) && signal.number != SIGHUP) asked_to_end_ = true;
   if (signal.number == SIGHUP) got_hangup_ = true;
+  if (!asks_to_end(signal.number) || signal.number == SIGHUP) return;
+  asked_to_end_ = true;
+  if (service_.exists && signal.sender == getppid()) is_stopped_by_systemd_ = true;
+  if (running_ && background_ && !options_.until_all_end) background_ended_by_ = signal.number;
 }
 
 // The command was stopped. If it wants the terminal, it gets it; else the shell has to see its job

@@ -16,8 +16,10 @@
 #include "liblock/reports/failure.h"
 #include "tools/lockctl/common/options.h"
 #include "tools/lockctl/run/acquire.h"
+#include "tools/lockctl/run/background.h"
 #include "tools/lockctl/run/cgroup.h"
 #include "tools/lockctl/run/guard.h"
+#include "tools/lockctl/run/service.h"
 #include "tools/lockctl/run/signals.h"
 #include "tools/lockctl/run/terminal.h"
 
@@ -39,9 +41,10 @@ struct Ran {
 
 class Wrapped {
  public:
-  // With `warns`, a --grace that does not fit into the lease is reported on standard error.
-  Wrapped(const RunOptions& options, Held& held, bool warns)
-      : options_(options), held_(held), warns_(warns) {}
+  // With `warns`, background processes and a --grace that does not fit into the lease are reported
+  // on standard error.
+  Wrapped(const RunOptions& options, const Service& service, Held& held, bool warns)
+      : options_(options), service_(service), held_(held), warns_(warns) {}
 
   // Runs the command to completion. The lock is still held afterwards, unless it was lost.
   base::Result<Ran, Failure> run();
@@ -58,7 +61,9 @@ class Wrapped {
   void heed(const GuardNews& news, Terminal& terminal);
   bool is_over() const;
   bool was_interrupted() const;
+  bool must_end_rest() const;
   void end_rest();
+  void await_background();
   void pass_on(const Signal& signal);
   void note(const Signal& signal);
   void stop_like(int stopped_by, Terminal& terminal);
@@ -69,6 +74,7 @@ class Wrapped {
   void tell_frozen(const GuardNews& news) const;
 
   const RunOptions& options_;
+  const Service service_;
   Held& held_;
   bool warns_;
   Signals signals_;
@@ -83,8 +89,11 @@ class Wrapped {
   bool asked_to_end_ = false;
   bool timed_out_ = false;
   bool got_hangup_ = false;
-  std::optional<base::Duration> time_out_at_;   // Set until --max-time has elapsed.
-  std::optional<base::Duration> kill_rest_at_;  // Set once end_rest() has sent SIGTERM.
+  bool is_stopped_by_systemd_ = false;
+  std::optional<BackgroundProcesses> background_;  // Set if the command has left any behind.
+  int background_ended_by_ = 0;                    // The signal that ended the wait for them.
+  std::optional<base::Duration> time_out_at_;      // Set until --max-time has elapsed.
+  std::optional<base::Duration> kill_rest_at_;     // Set once end_rest() has sent SIGTERM.
   int asked_to_stop_ = 0;  // The stop signal received, which may have come from a terminal.
 };
 

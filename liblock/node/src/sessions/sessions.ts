@@ -37,7 +37,10 @@ export class Sessions {
 export function labelFrom(option?: string): string {
   if (option) return fit(option, MAX_LABEL_BYTES);
   const pid = ` ${process.pid}`;
-  const program = basename(process.argv[1] ?? process.execPath);
+  // Without a script, the second word is the first argument, which may be a secret.
+  const isInline = process.execArgv.some((word) => /^(-e|-p|-pe|--eval|--print)(=|$)/.test(word));
+  const script = isInline || process.argv[1] === "-" ? undefined : process.argv[1];
+  const program = basename(script ?? process.execPath);
   return fit(`${hostname()} ${program}`, MAX_LABEL_BYTES - pid.length) + pid;
 }
 

@@ -71,7 +71,9 @@ def _tls_context(authorities: str) -> ssl.SSLContext:
 
 
 def default_label() -> str:
-    names = "".join(filter(str.isprintable, f"{socket.gethostname()} {os.path.basename(sys.argv[0] if sys.argv else '')}"))
+    script = sys.argv[0] if sys.argv else ""
+    program = os.path.basename(sys.executable if script in ("", "-", "-c") else script)
+    names = "".join(filter(str.isprintable, f"{socket.gethostname()} {program}"))
     suffix = f" {os.getpid()}"
     return names.encode()[:LABEL_BYTES_MAX - len(suffix)].decode(errors="ignore") + suffix
 

@@ -39,11 +39,12 @@ final class Names {
     }
   }
 
-  /** Returns the host name, the main class or jar, and the process id. */
+  /** Returns the host name, the main class, jar or source file, and the process id. */
   static String defaultLabel() {
-    String command = System.getProperty("sun.java.command", "java").split(" ", 2)[0];
+    String[] words = System.getProperty("sun.java.command", "java").split(" ", 3);
+    String command = words[0].endsWith(".SourceLauncher") && words.length > 1 ? words[1] : words[0];
     String program = command.replaceFirst("\\.jar$", "").replaceFirst(".*[/\\\\]", "");
-    if (!command.endsWith(".jar")) {
+    if (!command.endsWith(".jar") && !command.endsWith(".java")) {
       program = program.substring(program.lastIndexOf('.') + 1);
     }
     String pid = " " + ProcessHandle.current().pid();
