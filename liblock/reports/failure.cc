@@ -139,7 +139,9 @@ Failure failure_of_evs(int error, lock_evs* evs, const std::string& socket) {
 }
 
 std::string json_of(const Failure& failure) {
-  return line({{"error", text(failure.message)}, {"exit_code", failure.exit_code}});
+  Json json = {{"error", text(failure.message)}, {"exit_code", failure.exit_code}};
+  if (!failure.reason.empty()) json["reason"] = failure.reason;
+  return line(json);
 }
 
 std::string socket_in_use(const std::string& option) {

@@ -12,7 +12,8 @@ namespace liblock::reports {
 struct Failure {
   int exit_code;
   std::string message;
-  int error = 0;  // The liblock error that caused it, if any.
+  int error = 0;         // The liblock error that caused it, if any.
+  std::string reason{};  // A keyword for scripts, if the exit code has several causes.
 };
 
 // The failure of a call of liblock, with the daemon's advice. `client` is null if lock_connect()

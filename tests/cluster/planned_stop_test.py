@@ -4,14 +4,16 @@ import os
 import shutil
 import signal
 import stat
+import subprocess
 import tempfile
+import tomllib
 from pathlib import Path
 
 import pytest
 
 import harness as h
 import retention_site
-from lease_jobs import BUSY, LONGEST, LeaseSite, holders
+from lease_jobs import BUSY, CONFIG, LONGEST, LeaseSite, fails, holders
 
 pytestmark = pytest.mark.timed
 
@@ -135,8 +137,10 @@ def test_a_table_on_disk_is_saved_only_on_request(on_disk, start_cluster, start_
 
     cluster.stop(1)
     cluster.configure(1, {"saved_table": None})
+    shutil.copy(cluster.path("locks.table"), saved_file(cluster, 1))
     cluster.spawn(1)
     await_cold(cluster, 1)
+    assert not saved_file(cluster, 1).exists()
     assert "does not save the lock table" in cluster.lockctl(1, "status").stdout
     cluster.stop(1)
     assert not saved_file(cluster, 1).exists()
@@ -150,6 +154,65 @@ def test_saving_can_be_turned_off(in_memory, start_cluster):
         cluster.configure(1, {"saved_table": wrong})
         ended = h.run(h.LOCKD, "--check-config", cluster.config(1))
         assert ended.returncode == 78 and "saved_table" in ended.stderr
+
+
+@pytest.mark.parametrize("place", ["in_memory", "on_disk"])
+@pytest.mark.parametrize("reloads", [False, True])
+def test_naming_a_file_loses_no_lock(request, start_cluster, start_job, place, reloads):
+    request.getfixturevalue(place)
+    cluster = start_cluster(1, LONGEST)
+    job = start_job(cluster.socket(1), "a", *LONG)
+    for name in "first.table", "second.table":
+        cluster.configure(1, {"saved_table": name})
+        if reloads:
+            cluster.daemons[1].send_signal(signal.SIGHUP)
+            cluster.await_log(1, "addresses reloaded")
+        restart_all(cluster)
+    job.finish()
+
+
+@pytest.mark.parametrize("value", [True, False, "other.table"])
+def test_every_start_removes_the_file_beside_the_socket(in_memory, start_cluster, start_job, value):
+    cluster = start_cluster(1, {**LONGEST, "saved_table": "locks.table"})
+    job = start_job(cluster.socket(1), "a", *LONG)
+    cluster.stop(1)
+    cluster.configure(1, {"saved_table": value})
+    cluster.start(1)
+    assert not saved_file(cluster, 1).exists()
+    job.finish()
+
+
+@pytest.mark.parametrize("name", ["missing/locks.table", "directory.table"])
+def test_a_place_that_cannot_be_written_is_reported_before_the_stop(on_disk, start_cluster, name):
+    cluster = start_cluster(1)
+    os.mkdir(cluster.path("directory.table"))
+    cluster.configure(1, {"saved_table": name})
+    fails(h.run(h.LOCKD, "--check-config", cluster.config(1)), CONFIG, "saved_table", "cannot be written")
+    fails(cluster.lockctl(1, "may-stop", "--restart"), CONFIG, "saved_table")
+    assert "saved_table" in cluster.lockctl(1, "doctor").stdout
+    cluster.stop(1)
+    fails(h.run(h.LOCKD, "--check-config", cluster.config(1)), CONFIG, "saved_table")
+    cluster.start(1)
+    assert "does not save the lock table" in cluster.lockctl(1, "status").stdout
+
+
+@pytest.mark.no_sanitizer("needs a large address space")
+def test_a_file_that_does_not_fit_into_memory_prevents_no_start(in_memory, start_cluster):
+    cluster = start_cluster(1)
+    cluster.stop(1)
+    os.truncate(saved_file(cluster, 1), 1500 << 20)
+    with subprocess.Popen(["prlimit", f"--as={1 << 30}", h.LOCKD, "--config", cluster.config(1)], stderr=subprocess.PIPE,
+                          text=True) as daemon:
+        try:
+            assert any("does not fit into memory" in line for line in daemon.stderr)
+            h.wait_until(lambda: cluster.ask(1, "status"), "the daemon answers")
+        finally:
+            daemon.kill()
+
+
+def test_no_shipped_configuration_saves_the_table_on_a_disk():
+    for path in h.call("git", "-C", h.ROOT, "ls-files", "*lockd*.toml").split():
+        assert not isinstance(tomllib.loads(Path(h.ROOT, path).read_text()).get("saved_table"), str), path
 
 
 def flip_a_bit(cluster, file):
@@ -233,7 +296,36 @@ def test_a_table_that_does_not_fit_is_left_to_the_other_nodes(namespace, in_memo
 def test_may_stop_says_whether_the_others_can_go_on(cluster):
     assert cluster.answer(1, "may-stop", "--wait", "1m")["may_stop"]
     cluster.stop(3)
-    h.wait_until(lambda: "restore the vote of node 3" in cluster.lockctl(1, "may-stop").stderr, "node 1 is needed")
+    h.wait_until(lambda: "node 3 is absent" in cluster.lockctl(1, "may-stop").stderr, "node 1 is needed")
     assert cluster.lockctl(1, "may-stop").returncode == BUSY
     cluster.spawn(3)
     assert cluster.answer(1, "may-stop", "--wait", "1m")["may_stop"]
+
+
+def test_may_stop_refuses_a_node_that_could_not_return(cluster):
+    for path, spoiled in (cluster.config(1), b"sokcet = 1\n"), (cluster.path("key"), os.urandom(32)):
+        good = Path(path).read_bytes()
+        Path(path).write_bytes(spoiled + good if path == cluster.config(1) else spoiled)
+        for options in [], ["--restart"]:
+            fails(cluster.lockctl(1, "--json", "may-stop", "--wait", "1m", *options), CONFIG, '"reason":"start"')
+        Path(path).write_bytes(good)
+    assert cluster.answer(1, "may-stop")["may_stop"]
+
+
+@pytest.mark.parametrize("saves, count, refusal", [(True, 1, None), (False, 0, None), (False, 1, "cannot save it"),
+                                                   (True, 200_001, "before lockd has saved and loaded it")])
+def test_a_single_daemon_may_restart_if_it_can_save_its_table_in_time(in_memory, start_cluster, saves, count, refusal):
+    cluster = start_cluster(1, {**LONGEST, "saved_table": saves})
+    fails(cluster.lockctl(1, "may-stop"), BUSY, "no majority")
+    script = f"""import ringlock
+clients = [ringlock.Client(lease=600, rights=False) for _ in range(5)]
+locks = [clients[number % 5].lock(str(number)).acquire() for number in range({count})]
+print(flush=True)
+input()"""
+    with subprocess.Popen([*h.PYTHON, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          env={**os.environ, "LOCKD_SOCKET": cluster.socket(1)}) as holder:
+        try:
+            assert holder.stdout.readline()
+            fails(cluster.lockctl(1, "may-stop", "--restart"), BUSY if refusal else 0, refusal or "")
+        finally:
+            holder.kill()

@@ -75,7 +75,7 @@ def test_lockd_follows_corosync_service_and_is_never_restarted_under_its_program
     second.await_output("lockctl evs groups", "services")
 
     pid = first.main_pid()
-    assert "fenced. It is in use by: dependent.service lockctl." in install(first, "newer")
+    assert "fenced. It is in use by: dependent.service." in install(first, "newer")
     first.do("lockd-restart", code=75)
     assert first.main_pid() == pid
     assert "would lose their quorum" in second.do("lockd-restart --wait 1", code=75)

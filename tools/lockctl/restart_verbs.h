@@ -2,6 +2,7 @@
 #pragma once
 
 #include <CLI/CLI.hpp>
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -21,6 +22,8 @@ class RestartVerbs {
   CLI::App* may_stop_ = nullptr;
   bool holders_stopped_ = false;
   std::string wait_;
+  bool restart_ = false;
+  std::optional<std::uint64_t> locks_max_;
 };
 
 }  // namespace tools::lockctl

@@ -1,4 +1,5 @@
 // `lockctl may-stop` says whether the cluster keeps its locks and its quorum without this node.
+// lockd-restart relies on the same checks.
 #pragma once
 
 #include "liblock/reports/query.h"

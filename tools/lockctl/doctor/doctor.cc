@@ -8,6 +8,7 @@
 #include "liblock/reports/releases.h"
 #include "liblock/reports/waiting_features.h"
 #include "tools/lockctl/admin/callers.h"
+#include "tools/lockctl/admin/inspect.h"
 #include "tools/lockctl/admin/tunnel.h"
 #include "tools/lockctl/ask/lease_query.h"
 #include "tools/lockctl/doctor/web_secrets.h"
@@ -114,18 +115,13 @@ class InspectionRound {
 
   // If it fails, it lists the node as unchecked.
   std::optional<InspectedNode> inspect(protocol::NodeId id, const Accounts& accounts) {
-    lockd::AdminOperation operation;
-    operation.kind = lockd::AdminOperation::Kind::inspect;
-    operation.inspection = encode(lockd::InspectionRequest{accounts});
     Tunnel tunnel(query_, id, kReplyTimeout);
-    auto done = tunnel.open(true);
+    const auto opened = tunnel.open(true);
     const base::WallTime before = base::read_wall_clock();
-    if (done) done = tunnel.execute(operation);
+    auto facts = opened.and_then([&] { return inspect_node(tunnel, accounts); });
     const base::WallTime after = base::read_wall_clock();
-    auto facts = lockd::decode_inspection(tunnel.state().inspection);
-    if (!done || !facts) {
-      skip(id, Reason::no_answer,
-           done ? "the report is malformed, or comes from a newer version" : done.error().message);
+    if (!facts) {
+      skip(id, Reason::no_answer, facts.error().message);
       return std::nullopt;
     }
     // The node has read its clock at some time between the two local readings.
