@@ -12,6 +12,9 @@ namespace {
 
 constexpr std::uint8_t kVersion = 2;
 
+// A barrier is entered into about this many indexes, each of which compares names.
+constexpr std::size_t kRecordsOfBarrier = 4;
+
 // Of a barrier.
 constexpr std::uint8_t kTwoSteps = 1;
 constexpr std::uint8_t kAutoDelete = 2;
@@ -88,20 +91,28 @@ class Table::Loader {
  public:
   Loader(Table& table, Bytes bytes) : table_(table), in_(bytes) {}
 
-  std::optional<LoadError> load() {
-    if (in_.u8() != kVersion) return LoadError::malformed;
+  base::Steps load() {
+    if (in_.u8() != kVersion) in_.fail();
     table_.next_generation_ = in_.u64();
     const std::uint32_t lockspaces = in_.u32();
     const std::uint32_t barriers = in_.u32();
     const std::uint32_t outcomes = in_.u32();
     if (lockspaces > table_.limits_.barriers || barriers > table_.limits_.barriers ||
         outcomes > table_.limits_.places) {
-      return LoadError::over_limit;
+      fail(LoadError::over_limit);
     }
-    for (std::uint32_t i = 0; i < lockspaces && good(); ++i) load_lockspace();
-    for (std::uint32_t i = 0; i < barriers && good(); ++i) load_barrier();
-    for (std::uint32_t i = 0; i < outcomes && good(); ++i) load_outcome();
-    if (good()) judge();
+    for (std::uint32_t i = 0; i < lockspaces && good(); ++i)
+      co_yield base::elements_of(load_lockspace());
+    for (std::uint32_t i = 0; i < barriers + outcomes && good(); ++i) {
+      const std::size_t before = table_.places() + table_.remembered();
+      i < barriers ? load_barrier() : load_outcome();
+      co_yield kRecordsOfBarrier + table_.places() + table_.remembered() - before;
+    }
+    if (good()) co_yield base::elements_of(judge());
+  }
+
+  // Call this after the last step of load().
+  std::optional<LoadError> error() {
     if (error_) return error_;
     return in_.finish() ? std::nullopt : std::optional(LoadError::malformed);
   }
@@ -143,7 +154,7 @@ class Table::Loader {
     last = next;
   }
 
-  void load_lockspace() {
+  base::Steps load_lockspace() {
     const std::string lockspace = name(kMaxLockspaceName);
     Membership members;
     members.generation = in_.u64();
@@ -152,18 +163,22 @@ class Table::Loader {
       members.nodes.push_back(in_.processor());
       expect_growing(last_node, members.nodes.back());
     }
-    std::optional<SessionId> last_session;
-    for (std::uint32_t left = in_.u32(); left > 0 && good(); --left) {
-      members.sessions.push_back(SessionId{in_.u64()});
-      expect_growing(last_session, members.sessions.back());
-    }
-    if (!good()) return;
+    if (!good()) co_return;
     expect_growing(last_lockspace_, lockspace);
-    if (!good()) return;
+    if (!good()) co_return;
     Create create;
     create.name.lockspace = lockspace;
     create.members = std::move(members);
     table_.watch(create);
+    const auto at = table_.lockspaces_.find(lockspace);
+    std::optional<SessionId> last_session;
+    for (std::uint32_t left = in_.u32(); left > 0 && good(); --left) {
+      const SessionId session{in_.u64()};
+      expect_growing(last_session, session);
+      table_.insert_member(at, session);
+      co_yield 1;
+    }
+    co_yield 1;
   }
 
   void load_barrier() {
@@ -316,8 +331,11 @@ class Table::Loader {
   }
 
   // What only the whole table shows.
-  void judge() {
-    for (const auto& [name, lockspace] : table_.lockspaces_) expect(lockspace.barriers > 0);
+  base::Steps judge() {
+    for (const auto& [name, lockspace] : table_.lockspaces_) {
+      expect(lockspace.barriers > 0);
+      co_yield 1;
+    }
     // A table that rose to format 13 may have an open round in which a node has arrived only in an
     // earlier life.
     const Arrival arrival =
@@ -325,12 +343,13 @@ class Table::Loader {
     for (const auto& [name, barrier] : table_.barriers_) {
       expect(!barrier.inside || !barrier.inside->all_left());
       expect(!barrier.entering || barrier.inside || !table_.complete(name, barrier, arrival));
+      co_yield 1;
     }
-    if (!good()) return;
+    if (!good()) co_return;
     for (const auto& [session, record] : table_.sessions_) {
-      if (table_.load_of(session) > table_.limits_.outcomes_per_session) {
-        return fail(LoadError::over_limit);
-      }
+      if (table_.load_of(session) > table_.limits_.outcomes_per_session)
+        fail(LoadError::over_limit);
+      co_yield 1 + record.at.size();
     }
     if (table_.places() > table_.limits_.places ||
         table_.value_bytes() > table_.limits_.value_bytes) {
@@ -358,7 +377,7 @@ std::string_view to_string(LoadError error) {
   return "?";
 }
 
-void Table::serialize(base::ByteWriter& out) const {
+base::Steps Table::write_image(base::ByteWriter& out) const {
   out.u8(kVersion);
   out.u64(next_generation_);
   out.u32(static_cast<std::uint32_t>(lockspaces_.size()));
@@ -370,7 +389,11 @@ void Table::serialize(base::ByteWriter& out) const {
     out.u32(static_cast<std::uint32_t>(lockspace.nodes.size()));
     for (const Processor& node : lockspace.nodes) out.processor(node);
     out.u32(static_cast<std::uint32_t>(lockspace.sessions.size()));
-    for (const SessionId session : lockspace.sessions) out.u64(base::value(session));
+    for (const SessionId session : lockspace.sessions) {
+      out.u64(base::value(session));
+      co_yield 1;
+    }
+    co_yield 1;
   }
   for (const auto& [name, barrier] : barriers_) {
     put(out, name.lockspace);
@@ -390,13 +413,26 @@ void Table::serialize(base::ByteWriter& out) const {
     if (barrier.inside) put(out, *barrier.inside);
     if (barrier.entering) put(out, *barrier.entering);
     if (barrier.late) put(out, *barrier.late);
+    co_yield 1 + (barrier.inside ? barrier.inside->participants().size() : 0) +
+        (barrier.entering ? barrier.entering->participants().size() : 0);
   }
-  for (const auto& [key, kept] : outcomes_.all()) put(out, kept);
+  for (const auto& [key, kept] : outcomes_.all()) {
+    put(out, kept);
+    co_yield kept.outcome.members.size();
+  }
+}
+
+base::Steps Table::read_image(Bytes bytes, std::optional<LoadError>& error) {
+  Loader loader(*this, bytes);
+  co_yield base::elements_of(loader.load());
+  error = loader.error();
 }
 
 base::Result<Table, LoadError> Table::deserialize(Bytes bytes, const Limits& limits) {
   Table table(limits);
-  if (const auto error = Loader(table, bytes).load()) return base::error(*error);
+  std::optional<LoadError> error;
+  base::finish(table.read_image(bytes, error));
+  if (error) return base::error(*error);
   return table;
 }
 

@@ -115,12 +115,15 @@ void Table::change_members(const MembersChanged& change, Effects& effects) {
 void Table::add_member(const std::string& name, SessionId session, Effects& effects) {
   const auto lockspace = lockspaces_.find(name);
   if (lockspace == lockspaces_.end()) return;
-  const bool joined = lockspace->second.sessions.insert(session).second;
-  if (joined) {
-    member_of_.emplace(session, name);
-    digest_ += digest_of_user(digest_of_name(name), session);
-  }
-  follow_members(name, {}, 0, joined ? 1 : 0, effects);
+  follow_members(name, {}, 0, insert_member(lockspace, session) ? 1 : 0, effects);
+}
+
+// Returns false if the session is a member already.
+bool Table::insert_member(Lockspaces::iterator at, SessionId session) {
+  if (!at->second.sessions.insert(session).second) return false;
+  member_of_.emplace(session, at->first);
+  digest_ += digest_of_user(digest_of_name(at->first), session);
+  return true;
 }
 
 // A lockspace is watched from its first barrier on. If its only barrier is replaced, the watch

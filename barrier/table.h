@@ -22,6 +22,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
+#include "base/steps.h"
 
 namespace barrier {
 
@@ -138,7 +139,11 @@ class Table {
   // 64 bits over all of it, kept up to date with every change: equal tables have equal digests.
   std::uint64_t digest() const;
 
-  void serialize(base::ByteWriter& out) const;
+  // The image, in steps or at once. read_image() needs an empty table, which is useless if it sets
+  // `error`.
+  [[nodiscard]] base::Steps write_image(base::ByteWriter& out) const;
+  [[nodiscard]] base::Steps read_image(Bytes bytes, std::optional<LoadError>& error);
+  void serialize(base::ByteWriter& out) const { base::finish(write_image(out)); }
   static base::Result<Table, LoadError> deserialize(Bytes bytes, const Limits& limits = {});
 
   std::size_t barriers() const { return barriers_.size(); }
@@ -177,7 +182,7 @@ class Table {
   Membership awaited(const Name& name) const;
 
   // All steps in which somebody waits, by generation; and whether this is one.
-  std::vector<OpenStep> open_steps() const;
+  std::generator<OpenStep> open_steps() const;
   std::optional<OpenStep> find_open_step(OutcomeKey key) const;
 
   // Whether it waits somewhere, or is inside.
@@ -305,6 +310,7 @@ class Table {
   // members.cc: the members of lockspaces, and deaths.
   void watch(const Create& request);
   void set_members(Lockspaces::iterator at, const Membership& now);
+  bool insert_member(Lockspaces::iterator at, SessionId session);
   void follow_members(const std::string& lockspace, const std::vector<Processor>& lost,
                       std::size_t joined_nodes, std::size_t joined_sessions, Effects& effects);
   bool is_member(const Name& name, Unit unit, SessionId session, const Processor& at) const;

@@ -122,14 +122,12 @@ Membership Table::awaited(const Name& name) const {
   return absent(name, found->second, Arrival::of_node, kAll);
 }
 
-std::vector<OpenStep> Table::open_steps() const {
-  std::vector<OpenStep> steps;
+std::generator<OpenStep> Table::open_steps() const {
   for (const auto& [generation, name] : open_) {
     for (const Step step : {Step::enter, Step::leave}) {
-      if (auto open = find_open_step({generation, step})) steps.push_back(std::move(*open));
+      if (auto open = find_open_step({generation, step})) co_yield std::move(*open);
     }
   }
-  return steps;
 }
 
 std::optional<OpenStep> Table::find_open_step(OutcomeKey key) const {

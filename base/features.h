@@ -21,7 +21,7 @@ inline constexpr Format kOldestFormat = 13;
 inline constexpr ProtocolVersion kOldestProtocolVersion = 12;
 
 inline constexpr Format kNewestFormat = 14;
-inline constexpr ProtocolVersion kNewestProtocolVersion = 12;
+inline constexpr ProtocolVersion kNewestProtocolVersion = 13;
 
 // The remedy in every refusal that the cluster format causes. Without a hold, the command is
 // harmless.
@@ -29,11 +29,16 @@ inline constexpr const char* kFinishUpdate =
     "update lockd on all nodes, and then run \"lockctl format confirm\"";
 
 // What the previous release lacks is a constant of this type, which the next release deletes
-// together with its uses. Format 14 has none.
+// together with its uses.
 struct Feature {
   Format format;
   ProtocolVersion version;
   std::string_view name;  // For messages, as in "the daemon does not know <name>".
 };
 
+namespace feature {
+
+inline constexpr Feature background_notices{14, 13, "notices about background processes"};
+
+}  // namespace feature
 }  // namespace base

@@ -13,4 +13,7 @@ inline constexpr const char* kRevoked = "the lock was revoked";
 inline constexpr const char* kRecordFull = "the voting record is full";
 inline constexpr const char* kChangeInterrupted = "a membership change was interrupted";
 
+// Ends the label of a job whose command has exited, and whose lock only other processes still use.
+inline constexpr const char* kOnlyBackground = " (background processes)";
+
 }  // namespace base::fixed_phrase

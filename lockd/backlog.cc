@@ -34,15 +34,25 @@ bool Backlog::has_time(bool is_cheap) {
 void Backlog::offer(Instant now, evs::Event&& event) {
   const bool is_cheap =
       is_of_kind(event, PayloadKind::group) || is_of_kind(event, PayloadKind::member);
-  if (!empty() || !has_time(is_cheap)) return add(now, std::move(event));
+  if (!empty() || is_busy() || !has_time(is_cheap)) return add(now, std::move(event));
   daemon_.handle_event(now, std::move(event));
 }
 
 void Backlog::finish_turn(Instant now) {
   const bool takes_all = ignores_ring(now);
-  while (!empty() && (has_time(false) || takes_all)) apply_next(now);
+  while (!empty() && !is_busy() && (has_time(false) || takes_all)) apply_next(now);
+  if (!empty() && is_busy()) busy_at_ = now.boot;
   slice_end_.reset();
   slice_used_ = false;
+}
+
+// The time that events have waited for such steps does not count [safety rule 145].
+bool Backlog::ignores_ring(Instant now) const {
+  return age(now) > token_timeout_ && now.boot - busy_at_ > token_timeout_ && !is_busy();
+}
+
+bool Backlog::is_busy() const {
+  return daemon_.replica().is_busy() && !MUTANT("backlog_overtakes_steps");
 }
 
 void Backlog::add(Instant now, evs::Event&& event) {

@@ -22,13 +22,14 @@ class Backlog {
   Backlog(Daemon& daemon, base::Duration token_timeout, base::Duration slice, Clock clock)
       : daemon_(daemon), token_timeout_(token_timeout), slice_(slice), clock_(std::move(clock)) {}
 
-  // Applies the event at once if none is waiting and this turn has time left, or else adds it.
+  // Applies the event at once if none is waiting or unfinished and this turn has time left, or else
+  // adds it.
   void offer(Instant now, evs::Event&& event);
 
   // Applies waiting events for the rest of this turn's slice, and ends the slice. After a whole
   // token time-out it applies all of them, and so ignores the ring [safety rule 120].
   void finish_turn(Instant now);
-  bool ignores_ring(Instant now) const { return age(now) > token_timeout_; }
+  bool ignores_ring(Instant now) const;
 
   void add(Instant now, evs::Event&& event);
   bool empty() const { return entries_.empty(); }
@@ -60,6 +61,7 @@ class Backlog {
   }
 
   bool has_time(bool is_cheap);
+  bool is_busy() const;
 
   Daemon& daemon_;
   base::Duration token_timeout_;
@@ -68,6 +70,7 @@ class Backlog {
   std::optional<base::Duration> slice_end_;  // The slice begins with its first event.
   bool slice_used_ = false;
   unsigned cheap_events_ = 0;
+  base::Duration busy_at_{0};  // When events last had to wait for the steps of an earlier one.
   std::deque<Entry> entries_;
   std::size_t changes_ = 0;                     // The configuration changes among the entries.
   std::optional<evs::TokenEvidence> evidence_;  // The latest that the table has caught up with.

@@ -117,6 +117,10 @@ std::optional<Outgoing> Daemon::poll_multicast(std::size_t room) {
   Outgoing next;
   PayloadKind kind = PayloadKind::replica;
   if (room == 0) return std::nullopt;
+  if (sent_in_turn_ >= config_.results_per_turn) {
+    results_left_at_ = turn_began_;
+    return std::nullopt;
+  }
   // First of all: a member that has said something else has no processes.
   if (auto process_word = instances_.poll_process_word(room - 1)) {
     kind = PayloadKind::process;
@@ -130,6 +134,7 @@ std::optional<Outgoing> Daemon::poll_multicast(std::size_t room) {
     next.payload = std::move(*votes);
   } else if (auto message = replica_.poll_multicast(room - 1)) {
     next.payload = std::move(*message);
+    ++sent_in_turn_;
     if (MUTANT("grant_on_agreed")) next.service = evs::Service::agreed;
   } else if (auto word = instances_.poll_word(room - 1)) {
     kind = PayloadKind::flow;
@@ -151,6 +156,8 @@ std::optional<ClientOutput> Daemon::poll_output(bool with_bulk) {
 }
 
 void Daemon::handle_evidence(Instant now, const evs::TokenEvidence* evidence) {
+  turn_began_ = now.boot;
+  sent_in_turn_ = 0;
   replica_.handle_evidence(now, evidence);
   // First what was lost, then what may be promised [safety rule 7].
   clients_.review(now);
@@ -200,6 +207,7 @@ void Daemon::handle_hang_up(Instant now, ConnectionId connection, HangUp how) {
 
 void Daemon::handle_timeout(Instant now) {
   replica_.handle_timeout(now);
+  clients_.watchers().tell();
   clients_.handle_timeout(now);
   instances_.handle_timeout(now);
   shut_down(now);
@@ -230,6 +238,7 @@ void Daemon::stop(Instant now) {
 // even through a change of the ring. The clients keep half of their lease to find another daemon.
 // The same goes for NODE_STOPPING, without which the node could be fenced.
 base::Duration Daemon::rights_wait() const {
+  if (clients_.is_shut_down()) return base::Duration::zero();
   if (replica_.is_announcing_stop() && !MUTANT("stop_outruns_announcement"))
     return config_.sessions.lease / 2;
   if (clients_.has_holds_under_way() && !MUTANT("stop_abandons_cached_locks")) {
@@ -248,8 +257,7 @@ base::Duration Daemon::rights_wait() const {
 // What this node grants by itself goes into the table first, if there is one to take it.
 void Daemon::shut_down(Instant now) {
   if (!stopping_ || shut_down_ || now.boot - stopping_->boot < rights_wait()) return;
-  shut_down_ = true;
-  clients_.shut_down(now);
+  shut_down_ = clients_.shut_down(now);
 }
 
 bool Daemon::may_leave(Instant now) const {

@@ -90,7 +90,7 @@ struct DaemonConfig {
   base::Duration rights_wait = std::chrono::milliseconds(200);
 
   // One call reports about this many results. A resumed session counts once for each of its
-  // requests.
+  // requests. The replica also sends only this many messages before the next call.
   std::size_t results_per_turn = 2048;
 
   // The parts of the others that follow from these: the lease that clients see, names, votes. What
@@ -198,7 +198,7 @@ class Daemon {
   void finish() { replica_.finish(); }
   base::Result<void, std::string> restore(base::Bytes file) { return replica_.restore(file); }
 
-  // Whether stop() has got as far as to hang up on the clients.
+  // Whether stop() has got as far as to hang up on all clients.
   bool has_dismissed_clients() const { return shut_down_; }
 
   std::optional<DaemonEvent> poll_event();
@@ -225,6 +225,9 @@ class Daemon {
     replica_.shed_memory();
     clients_.shed_memory();
   }
+
+  // See Replica::take_discards().
+  Discards::Objects take_discards() { return replica_.take_discards(); }
 
   // For tests and simulation. `body` is ordered as if a client had asked for it.
   void order(Instant now, const Command::Body& body) {
@@ -257,6 +260,8 @@ class Daemon {
   std::optional<Instant> stopping_;
   bool shut_down_ = false;
   std::optional<base::Duration> results_left_at_;  // Set while results wait for the next turn.
+  base::Duration turn_began_{0};
+  std::size_t sent_in_turn_ = 0;
   std::deque<DaemonEvent> events_;
 };
 

@@ -152,6 +152,9 @@ class Client {
   // See ClientMachine::report_loss().
   void report_loss();
 
+  // See protocol::OnlyBackground.
+  void report_only_background();
+
   Duration granted_lease();
 
   // Says who has revoked the grant. The result is empty if it was not revoked.

@@ -72,6 +72,12 @@ void Client::report_loss() {
   finish_turn();
 }
 
+void Client::report_only_background() {
+  const Call lock(*this);
+  machine_.report_only_background(read_clocks());
+  finish_turn();
+}
+
 Duration Client::granted_lease() {
   Call lock(*this);
   return machine_.granted_lease();

@@ -164,6 +164,11 @@ class ClientMachine {
   // locks as lost, and their releases will say so, but they are still held.
   void report_loss(Instant now);
 
+  // See protocol::OnlyBackground.
+  void report_only_background(Instant now) {
+    call(now, [&] { session_.report_only_background(); });
+  }
+
   // A driver calls this after GrantLost if it has not passed the grant on to the program. The lock
   // then needs no recovery, unless it was adopted. The call has no effect after the margin.
   void note_unreported(RequestId acquire) { common_.requests.note_unreported(acquire); }

@@ -64,6 +64,7 @@ void Session::on(const protocol::Welcome& welcome) {
     connection_.send(protocol::Capabilities{common_.requests.last(), config.under_rights,
                                             config.borrows, true, config.lease});
     state.awaits_lease = config.lease.length > Duration::zero();
+    if (has_only_background_) report_only_background();
   }
   common_.tell(Opened{welcome.resumed});
 }
@@ -95,6 +96,12 @@ void Session::send_loss_report(bool all_released) {
     connection_.send(protocol::LocksLost{});
     unreleased_loss_.reset();
   }
+}
+
+void Session::report_only_background() {
+  has_only_background_ = true;
+  if (connection_.open() && connection_.knows(base::feature::background_notices))
+    connection_.send(protocol::OnlyBackground{});
 }
 
 void Session::report_delayed_release() {

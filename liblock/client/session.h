@@ -40,6 +40,9 @@ class Session {
   // Reports a lock that the program has given up as lost, but whose release cannot be sent yet.
   void report_delayed_release();
 
+  // See protocol::OnlyBackground.
+  void report_only_background();
+
   // Applies a lease that starts at the stamp. If the note is invalid, it abandons the connection
   // and returns false.
   bool take_note(const protocol::LeaseNote& note);
@@ -86,6 +89,7 @@ class Session {
   Duration extension_{0};  // By how much the granted lease exceeds the node's.
   std::optional<protocol::LocksLost> unreported_loss_;
   std::optional<protocol::LocksLost> unreleased_loss_;  // The last report, until it is withdrawn.
+  bool has_only_background_ = false;
   int quick_keepalives_ = 0;  // So many more are sent at the short interval.
   Duration keepalive_at_{0};  // On the boot clock.
   Deadline deadline_;

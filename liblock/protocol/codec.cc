@@ -172,6 +172,7 @@ template <> constexpr std::uint8_t kType<CopiesQuery> = 172;
 template <> constexpr std::uint8_t kType<GiveUpCopies> = 173;
 template <> constexpr std::uint8_t kType<CallersQuery> = 174;
 template <> constexpr std::uint8_t kType<ChangeCallers> = 175;
+template <> constexpr std::uint8_t kType<OnlyBackground> = 177;
 template <> constexpr std::uint8_t kType<Retention> = 192;
 template <> constexpr std::uint8_t kType<RetainedLocks> = 193;
 template <> constexpr std::uint8_t kType<Ranges> = 194;

@@ -168,6 +168,15 @@ struct ProcessId {
   friend bool operator==(const ProcessId&, const ProcessId&) = default;
 };
 
+// The command of the client's job has exited, and only its background processes still use the
+// locks. The session's label then says so. This is not answered, and is repeated after each
+// Capabilities.
+struct OnlyBackground {
+  static void fields(auto&, auto&) {}
+
+  friend bool operator==(const OnlyBackground&, const OnlyBackground&) = default;
+};
+
 using RequestVariant = std::variant<
     Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery, MembersQuery,
     EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery, RingLogQuery, WhyQuery,
@@ -181,7 +190,7 @@ using RequestVariant = std::variant<
     AgesQuery, HttpOpen, HttpRenew, HttpClose, HttpOperate, HttpPoll, HttpCancel, SetRetention,
     RetentionQuery, RetainedLocksQuery, Recover, ConfirmFencing, RangesQuery, GroupEnter, GroupSend,
     RestoreSettings, WaitTimesQuery, EndColdStart, EndSessionWait, OldClientsQuery, LocksQuery,
-    GrantClaim, CopyStatus, CopiesQuery, GiveUpCopies, CallersQuery, ChangeCallers>;
+    GrantClaim, CopyStatus, CopiesQuery, GiveUpCopies, CallersQuery, ChangeCallers, OnlyBackground>;
 
 // ---- Daemon to client ----
 

@@ -27,9 +27,11 @@ struct UpdateState {
 
 }  // namespace
 
-// Format 14 has none yet.
 std::span<const Improvement> improvements() {
-  return {};
+  static constexpr Improvement kAll[] = {{base::feature::background_notices, "feature",
+                                          "\"lockctl run\" reports a lock that only the background "
+                                          "processes of an earlier run hold."}};
+  return kAll;
 }
 
 std::string waiting_features_text(const protocol::Status& status,

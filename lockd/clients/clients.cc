@@ -313,6 +313,13 @@ void Clients::on(Instant now, ConnectionId id, const protocol::LocksLost& lost) 
   losses_.on(now, *slot, lost);
 }
 
+// A connection gives this notice only once, so a client cannot fill the ring with it.
+void Clients::on(Instant now, ConnectionId id, const protocol::OnlyBackground& /*notice*/) {
+  SessionSlot* slot = connections_.require_session(now, id);
+  if (slot != nullptr && !std::exchange(slot->has_only_background, true))
+    slots_.order_background_notice(now, *slot);
+}
+
 void Clients::on(Instant now, ConnectionId id, const protocol::LastCallQuery& query) {
   protocol::LastCall answer;
   answer.query = query.query;
@@ -443,6 +450,7 @@ void Clients::on(Instant now, const Resumed& resumed) {
   SessionSlot* slot = sessions_.on(now, resumed);
   if (slot == nullptr) return;
   vouching_.report_if_forwarded(now, *slot);
+  slots_.order_background_notice(now, *slot);
   leases_.on_resumed(now, *slot);
   requests_.submit_again(now, *slot);
   waits_.begin_again(*slot);
@@ -500,11 +508,10 @@ void Clients::review(Instant now) {
       last_rechecked_ = SessionId{};
     }
     rights_.review(now);
-    sessions_.review(now);
+    sessions_.begin_review();
     http_calls_.review();
-  } else {
-    sessions_.continue_review(now);
   }
+  sessions_.continue_review(now);
   const std::uint64_t restrictions = replica_.table()->lockspaces().restrictions();
   if (std::exchange(reviewed_restrictions_, restrictions) != restrictions) new_rules_ = true;
   // Who is lent a lock takes it without asking: so new rules find nothing lent.
@@ -524,8 +531,9 @@ void Clients::advance(Instant now) {
   }
   if (serving != told_serving_) {
     told_serving_ = serving;
-    answers_.tell_states(now);
+    answers_.begin_telling_states();
   }
+  answers_.continue_telling_states(now);
   vouching_.advance(now, serving && replica_.tokens_reserved());
   copy_clients_.advance(now);
   if (!serving || !replica_.tokens_reserved()) return;
@@ -557,7 +565,7 @@ void Clients::recheck_waiting(Instant now) {
 
 bool Clients::has_work_left(Instant now) const {
   return (sessions_.is_reviewing() && replica_.table() != nullptr) ||
-         copy_clients_.has_work_left() ||
+         answers_.is_telling_states() || copy_clients_.has_work_left() ||
          (last_rechecked_ && may_tell(now) && replica_.tokens_reserved());
 }
 

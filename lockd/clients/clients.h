@@ -91,8 +91,9 @@ class Clients {
   bool has_holds_under_way() const { return rights_.has_holds_under_way(); }
 
   // Stops accepting clients and notifies the existing ones. They keep their locks until the
-  // deadlines that they were given [safety rule 10].
-  void shut_down(Instant now) { connections_.shut_down(now); }
+  // deadlines that they were given [safety rule 10]. Call it until it returns true.
+  bool shut_down(Instant now) { return connections_.shut_down(now); }
+  bool is_shut_down() const { return connections_.is_shut_down(); }
 
   std::optional<DaemonEvent> poll_event() { return connections_.poll_event(); }
 
@@ -130,6 +131,7 @@ class Clients {
   void on(Instant now, ConnectionId id, const liblock::protocol::Close& close);
   void on(Instant now, ConnectionId id, const liblock::protocol::Capabilities& capabilities);
   void on(Instant now, ConnectionId id, const liblock::protocol::LocksLost& lost);
+  void on(Instant now, ConnectionId id, const liblock::protocol::OnlyBackground& notice);
   void on(Instant now, ConnectionId id, const liblock::protocol::StatusQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::LastCallQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::OldClientsQuery& query);

@@ -3,8 +3,6 @@
 // "Time-out".
 #pragma once
 
-#include <vector>
-
 #include "barrier/table.h"
 #include "base/time.h"
 #include "lockd/replica/timers.h"
@@ -18,19 +16,11 @@ class BarrierClocks : public Timers<barrier::OutcomeKey> {
  public:
   // Starts the clock of a step that has opened; none if its patience is without end.
   void start(Instant now, const barrier::OpenStep& step);
-
-  // All clocks anew: of the table that is this node's now.
-  void restart(Instant now, const std::vector<barrier::OpenStep>& steps);
 };
 
 inline void BarrierClocks::start(Instant now, const barrier::OpenStep& step) {
   if (step.patience == 0) return;
   set(step.key, now.boot + std::chrono::milliseconds(step.patience));
-}
-
-inline void BarrierClocks::restart(Instant now, const std::vector<barrier::OpenStep>& steps) {
-  clear();
-  for (const barrier::OpenStep& step : steps) start(now, step);
 }
 
 }  // namespace lockd

@@ -53,6 +53,12 @@ bool is_enough(const ReplicaConfig& config, const Choice& choice, const Exchange
                      });
 }
 
+bool meets_every_majority_of_epoch(const Choice& choice, const Exchanges& exchanges,
+                                   const std::vector<Processor>& members) {
+  const MemberSet& set = *choice.basis->set;
+  return votes_of(set) - votes_of(set, disks_of(exchanges, members)) < majority_of(set);
+}
+
 bool is_majority_of_epoch(const Choice& choice, const Exchanges& exchanges,
                           const std::vector<Processor>& written) {
   return is_majority(*choice.basis->set, disks_of(exchanges, written));

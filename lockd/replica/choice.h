@@ -75,6 +75,10 @@ bool is_enough(const ReplicaConfig& config, const Choice& choice, const Exchange
 bool is_majority_of_epoch(const Choice& choice, const Exchanges& exchanges,
                           const std::vector<base::Processor>& written);
 
+// Whether the other members of the epoch, present or not, cannot form a majority without these.
+bool meets_every_majority_of_epoch(const Choice& choice, const Exchanges& exchanges,
+                                   const std::vector<base::Processor>& members);
+
 // Among the tables of epoch `latest`, the chain with the most votes becomes the donor, and the
 // lowest node breaks ties [safety rules 19, 17]. It determines the holders, departures, first token
 // and leases. If no member has such a table, the result is a cold start.

@@ -73,8 +73,8 @@ base::Result<void, std::string> ReplicaConfig::validate() const {
     return wrong(
         "chunk_bytes, chunks_under_way: must be positive, and a chunk must fit into a message");
   }
-  if (housekeeping_under_way == 0 || held_effects_max == 0) {
-    return wrong("housekeeping_under_way, held_effects_max: must be positive");
+  if (housekeeping_under_way == 0 || held_effects_max == 0 || records_per_step == 0) {
+    return wrong("housekeeping_under_way, held_effects_max, records_per_step: must be positive");
   }
   if (expire_stagger < Duration::zero()) {
     return wrong("expire_stagger: must not be negative");

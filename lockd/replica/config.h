@@ -125,6 +125,9 @@ struct ReplicaConfig {
   // And when it has loaded, it replays of that about as much at a time as makes so many changes.
   std::size_t replay_step = 1024;
 
+  // Work that visits all sessions, HTTP requests or barriers visits about this many in one step.
+  std::size_t records_per_step = 2048;
+
   // EXPIRE and PURGE steps, and time-outs of barriers, of this node that may be under way.
   std::size_t housekeeping_under_way = 256;
 

@@ -68,6 +68,7 @@ struct ReplicaContext {
   RingChannel& ring_;
   const EpochState& epoch_;
   ReplicaStatistics& statistics_;
+  Discards& discards_;
 };
 
 }  // namespace lockd

@@ -53,38 +53,52 @@ void Expiry::on_effect(Instant now, Instant delivered, const Effect& effect) {
   }
 }
 
-void Expiry::update_waits() {
-  for (const Mark& mark : epoch_.table->state.orphans()) waits_.set_length(mark, orphan_wait(mark));
-  for (const Mark& mark : marks_without_ring()) waits_.set_length(mark, orphan_wait(mark));
+base::Steps Expiry::update_waits() {
+  if (!std::exchange(is_drift_new_, false)) co_return;
+  for (const auto& [id, session] : epoch_.table->state.sessions()) {
+    if (const auto mark = session.mark()) waits_.set_length(*mark, orphan_wait(*mark));
+    co_yield 1;
+  }
 }
 
-void Expiry::restart(Instant now) {
-  waits_.clear();
-  for (const Mark& mark : epoch_.table->state.orphans()) {
-    freeze(now, mark);
+// A wait or a timer that has not been started yet cannot end.
+base::Steps Expiry::restart(Instant now) {
+  discards_.add(waits_);
+  discards_.add(barrier_clocks_);
+  discards_.add(hold_timers_);
+  is_drift_new_ = false;
+  const State& table = epoch_.table->state;
+  for (const auto& [id, session] : table.sessions()) {
+    if (session.orphaned()) {
+      freeze(now, *session.mark());
+    } else if (session.mark() && !MUTANT("http_wait_not_loaded")) {
+      restart_wait(now, *session.mark());
+    }
+    co_yield 1;
   }
-  if (!MUTANT("http_wait_not_loaded")) {
-    for (const Mark& mark : marks_without_ring()) restart_wait(now, mark);
+  for (const barrier::OpenStep& step : table.barriers().open_steps()) {
+    barrier_clocks_.start(now, step);
+    co_yield 1;
   }
-  barrier_clocks_.restart(now, epoch_.table->state.barriers().open_steps());
-  hold_timers_.clear();
-  for (const auto& [id, hold] : epoch_.table->state.minimum_holds().all())
+  for (const auto& [id, hold] : table.minimum_holds().all()) {
     reset_hold_timer(now, id);
+    co_yield 1;
+  }
 }
 
 void Expiry::on_cold_start(Instant now, Instant since, Duration lease) {
-  restart(now);
+  base::finish(restart(now));
   cold_wait_ = ColdWait{ring_.regular().id, since, lease};
 }
 
-void Expiry::on_loaded(Instant now) {
-  restart(now);
+base::Steps Expiry::on_loaded(Instant now) {
   // A cold table counts from the first ring in which this node received the flag [safety rule 52].
   const std::optional<RingId> cold = epoch_.table->state.cold();
   if (cold && (!cold_wait_ || cold_wait_->ring != *cold)) {
     cold_wait_ = ColdWait{*cold, *ring_.stamps().install(ring_.regular().id),
                           epoch_.table->state.cold_lease()};
   }
+  return restart(now);
 }
 
 void Expiry::order_due(Instant now) {
@@ -116,17 +130,6 @@ void Expiry::restart_wait(Instant now, const Mark& mark) {
   waits_.remove(mark.session);
   if (MUTANT("http_wait_from_install")) return freeze(now, mark);
   waits_.add(mark, now, orphan_wait(mark));
-}
-
-std::vector<Mark> Expiry::marks_without_ring() const {
-  const State& table = epoch_.table->state;
-  std::vector<Mark> marks;
-  const auto add = [&](SessionId id) {
-    if (const auto mark = table.find(id)->mark()) marks.push_back(*mark);
-  };
-  for (const auto& [id, session] : table.http_sessions().all()) add(id);
-  for (const auto& [id, failure] : table.failures().all()) add(id);
-  return marks;
 }
 
 Duration Expiry::promises_last(std::optional<SessionId> session) const {

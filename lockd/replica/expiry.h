@@ -4,8 +4,9 @@
 #pragma once
 
 #include <optional>
-#include <vector>
+#include <utility>
 
+#include "base/steps.h"
 #include "lockd/replica/barrier_clocks.h"
 #include "lockd/replica/epoch_state.h"
 #include "lockd/replica/lease.h"
@@ -17,15 +18,15 @@ class Expiry : private ReplicaContext {
   explicit Expiry(const ReplicaContext& context) : ReplicaContext(context) {}
 
   void begin_ring();
-  void set_drift(std::uint32_t ppm) { drift_ppm_ = ppm; }
+  void set_drift(std::uint32_t ppm) { is_drift_new_ |= std::exchange(drift_ppm_, ppm) != ppm; }
   void on_effect(Instant now, Instant delivered, const Effect& effect);
 
-  // An ACTIVATE has been applied, and may have raised the drift or the table's longest lease.
-  void update_waits();
+  // An ACTIVATE has been applied, and may have changed the drift.
+  [[nodiscard]] base::Steps update_waits();
 
   // The table has been replaced.
   void on_cold_start(Instant now, Instant since, Duration lease);
-  void on_loaded(Instant now);
+  [[nodiscard]] base::Steps on_loaded(Instant now);
 
   // These need a node that serves.
   void order_due(Instant now);
@@ -64,10 +65,9 @@ class Expiry : private ReplicaContext {
     Duration lease{0};
   };
 
-  void restart(Instant now);
+  base::Steps restart(Instant now);
   void freeze(Instant now, const Mark& mark);
   void restart_wait(Instant now, const Mark& mark);
-  std::vector<Mark> marks_without_ring() const;
   void start_barrier_clock(Instant now, barrier::OutcomeKey key);
   void reset_hold_timer(Instant now, SessionId id);
   void expire_orphans(Instant now);
@@ -84,6 +84,7 @@ class Expiry : private ReplicaContext {
   bool cold_end_sent_ = false;
   std::optional<RingId> ended_cold_start_;
   std::uint32_t drift_ppm_ = 0;  // Of the last epoch.
+  bool is_drift_new_ = false;    // The running waits have been computed with another one.
 };
 
 }  // namespace lockd

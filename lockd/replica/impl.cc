@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/check.h"
 #include "base/mutant.h"
 #include "evs/deadline.h"
 
@@ -19,11 +20,13 @@ Replica::Impl::Impl(const ReplicaConfig& config, Processor self, std::optional<R
                   if (delivery.ring == ring_.regular().id) note_applied(delivery, state, effects);
                 }) {}
 
-void Replica::Impl::handle_event(Instant now, evs::Event&& event) {
+void Replica::Impl::handle_event(Instant now, evs::Event&& event, Instant delivered) {
   if (ring_.stop_reason()) {
     return;
   }
   ring_.set_time(now);
+  work_.finish();
+  delivered_ = delivered;
   may_tell_ = false;
   if (auto* change = std::get_if<evs::ConfigurationChange>(&event)) {
     on_configuration(std::move(*change));
@@ -111,7 +114,8 @@ void Replica::Impl::handle_evidence(Instant now, const evs::TokenEvidence* evide
     if (epoch_.serving() || !MUTANT("c_p_of_active_rings_only")) {
       ring_.on_token(evidence->last_receipt);
     }
-    if (epoch_.active && !epoch_.active->confirmed) {
+    const bool is_applied = !work_.is_busy() || MUTANT("epoch_confirmed_between_steps");
+    if (epoch_.active && !epoch_.active->confirmed && is_applied) {
       confirm_epoch();
       keep_house(now);
     }
@@ -215,8 +219,9 @@ std::optional<base::Buffer> Replica::Impl::poll_multicast(std::size_t room) {
     return message;
   }
   if (std::optional<base::Buffer> check = checks_.poll_message(room)) return check;
-  if (std::optional<Chunk> chunk =
-          epoch_.table ? transfer_.poll_chunk(room, epoch_.table->state) : std::nullopt) {
+  if (std::optional<Chunk> chunk = epoch_.table && !work_.is_busy()
+                                       ? transfer_.poll_chunk(room, epoch_.table->state)
+                                       : std::nullopt) {
     return encode(RingMessage{ring_.regular().id, std::move(*chunk)});
   }
   return std::nullopt;
@@ -266,9 +271,17 @@ void Replica::Impl::keep_house(Instant now) {
   }
 }
 
+// A small table needs no second step.
+void Replica::Impl::begin_work(base::Steps steps) {
+  CHECK(!work_.is_busy());
+  work_.start(std::move(steps));
+  MUTANT("sessions_in_one_step") ? work_.finish() : void(work_.run(config_.records_per_step));
+}
+
 void Replica::Impl::handle_timeout(Instant now) {
   if (ring_.stop_reason()) return;
   ring_.set_time(now);
+  work_.run(config_.records_per_step);
   activation_.handle_timeout(now);
   test_disks(now);
   transfer_.replay_some();
@@ -276,7 +289,9 @@ void Replica::Impl::handle_timeout(Instant now) {
 }
 
 std::optional<Duration> Replica::Impl::next_timeout() const {
-  if (ring_.stop_reason() || ring_.in_transition()) return std::nullopt;
+  if (ring_.stop_reason()) return std::nullopt;
+  if (work_.is_busy()) return ring_.now().boot;
+  if (ring_.in_transition()) return std::nullopt;
   if (transfer_.is_replaying()) return ring_.now().boot;
   std::optional<Duration> next = activation_.next_timeout();
   if (stopping_) evs::earliest(next, stopping_->next_timeout());

@@ -4,6 +4,7 @@
 
 #include <optional>
 
+#include "base/steps.h"
 #include "lockd/replica/activation.h"
 #include "lockd/replica/digest_watch.h"
 #include "lockd/replica/expiry.h"
@@ -24,7 +25,7 @@ class Replica::Impl {
   Impl(const ReplicaConfig& config, Processor self, std::optional<Record> record);
 
   // impl.cc
-  void handle_event(Instant now, evs::Event&& event);
+  void handle_event(Instant now, evs::Event&& event, Instant delivered);
   void handle_evidence(Instant now, const evs::TokenEvidence* evidence);
   void handle_record_written(Instant now, std::uint64_t id, bool ok);
   void handle_timeout(Instant now);
@@ -66,6 +67,7 @@ class Replica::Impl {
   void after_written();
   void test_disks(Instant now);
   void keep_house(Instant now);
+  void begin_work(base::Steps steps);
 
   // restart.cc
   bool may_save() const;
@@ -76,9 +78,11 @@ class Replica::Impl {
   void on(Instant now, const Processor& origin, Snapshot&& m);
   void on(Instant now, const Processor& origin, Ready&& m);
   void on(Instant now, const Processor& origin, DigestVote&& m);
+  base::Steps continue_table(Instant now, evs::Delivery delivery, Activate activate);
   void adopt_staging(Instant now);
   void step(bool digest_due);
   void take_effects(Instant now, Effects&& effects, std::uint64_t command);
+  bool take_effect(Instant now, Effect&& effect, std::uint64_t command);
   void discard_effects();
   void note_applied(const evs::Delivery& delivery, const State& state,
                     const Effects& effects) const;
@@ -90,12 +94,13 @@ class Replica::Impl {
   const Processor self_;
   const MachineId machine_;
   ReplicaStatistics statistics_;
+  Discards discards_;
   RecordKeeper keeper_;
   RingChannel ring_{config_};
   EpochState epoch_{ring_};
 
   // Each part reads only those above it.
-  const ReplicaContext context_{config_, self_, ring_, epoch_, statistics_};
+  const ReplicaContext context_{config_, self_, ring_, epoch_, statistics_, discards_};
   Activation activation_{context_, keeper_};
   RingMembers members_{context_, activation_, keeper_};
   TokenCeiling ceiling_{context_, activation_, keeper_};
@@ -121,6 +126,7 @@ class Replica::Impl {
   HeldEffects held_;
   std::vector<SessionId> changed_http_sessions_;
   bool may_tell_ = false;  // Decided at each evidence, until the next event.
+  base::StepRunner work_;  // What is left of the last event.
 };
 
 }  // namespace lockd

@@ -90,6 +90,7 @@ bool OrphanWaits::remove(SessionId session) {
   auto end = begin;
   for (; end != waits_.end() && end->first.session == session; ++end) {
     pending_.erase({end->second.end(), end->first});
+    taken_.erase(end->first);
   }
   const bool any = begin != end;
   waits_.erase(begin, end);
@@ -99,6 +100,7 @@ bool OrphanWaits::remove(SessionId session) {
 void OrphanWaits::clear() {
   waits_.clear();
   pending_.clear();
+  taken_.clear();
 }
 
 std::vector<Mark> OrphanWaits::take_due(Instant now, base::Duration delay, std::size_t most) {
@@ -115,15 +117,14 @@ std::vector<Mark> OrphanWaits::take_due(Instant now, base::Duration delay, std::
       continue;
     }
     due.push_back(at->second);
+    taken_.insert(at->second);
     at = pending_.erase(at);
   }
   return due;
 }
 
 void OrphanWaits::retry() {
-  for (const auto& [mark, wait] : waits_) {
-    pending_.emplace(wait.end(), mark);
-  }
+  for (const Mark& mark : std::exchange(taken_, {})) pending_.emplace(waits_.at(mark).end(), mark);
 }
 
 // After a suspend, the second clock can hold back the first wait for longer than a later, shorter

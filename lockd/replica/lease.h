@@ -96,7 +96,7 @@ class OrphanWaits {
   std::optional<base::Duration> next_due(Instant now, base::Duration delay) const;
 
   // Marks that take_due() gave and that are still there.
-  std::size_t taken() const { return waits_.size() - pending_.size(); }
+  std::size_t taken() const { return taken_.size(); }
 
  private:
   struct Wait {
@@ -109,6 +109,7 @@ class OrphanWaits {
 
   std::map<Mark, Wait> waits_;
   std::set<std::pair<base::Duration, Mark>> pending_;  // By the end of the wait.
+  std::set<Mark> taken_;                               // All others.
 };
 
 }  // namespace lockd

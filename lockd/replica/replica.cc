@@ -11,10 +11,15 @@ Replica::Replica(const ReplicaConfig& config, Processor self, std::optional<Reco
 Replica::~Replica() = default;
 
 void Replica::handle_event(Instant now, evs::Event&& event, std::optional<Instant> delivered) {
-  impl_->delivered_ = delivered.value_or(now);
-  impl_->handle_event(now, std::move(event));
+  impl_->handle_event(now, std::move(event), delivered.value_or(now));
 }
 
+bool Replica::is_busy() const {
+  return impl_->work_.is_busy() && !stop_reason();
+}
+Discards::Objects Replica::take_discards() {
+  return impl_->discards_.take();
+}
 void Replica::set_ring_ended(bool ended) {
   impl_->ring_ended_ = ended;
 }

@@ -28,6 +28,7 @@
 #include "lockd/record/record.h"
 #include "lockd/record/record_keeper.h"
 #include "lockd/replica/config.h"
+#include "lockd/replica/discards.h"
 #include "lockd/replica/ring_message.h"
 #include "lockd/replica/table_report.h"
 #include "lockd/state/command.h"
@@ -191,6 +192,13 @@ class Replica {
 
   // `delivered` is the time at which the ring delivered the event, if that was before `now`.
   void handle_event(Instant now, evs::Event&& event, std::optional<Instant> delivered = {});
+
+  // Whether the last event has left work, which handle_timeout() continues in steps. The next event
+  // would finish it at once, so a driver that limits its turns holds events back [safety rule 145].
+  bool is_busy() const;
+
+  // The driver should call this after each time-out, and destroy the result in another thread.
+  Discards::Objects take_discards();
 
   // While a configuration change waits behind other events, table() is null [safety rule 119].
   void set_ring_ended(bool ended);
@@ -363,7 +371,7 @@ class Replica {
   // absence. prepare_stop() includes this.
   void announce_stop();
 
-  // Whether the cluster has retaining lockspaces, and may still receive that announcement.
+  // Whether that announcement is still on its way, and an epoch or a retaining lockspace needs it.
   bool is_announcing_stop() const;
 
   // After Node::leave(), the driver saves the table in these steps [safety rules 109 to 112]:

@@ -15,12 +15,13 @@ bool Replica::Impl::may_save() const {
 }
 
 bool Replica::Impl::must_finish() const {
-  return may_save() && !announcements_.majority_stays();
+  return may_save() && !announcements_.others_keep_table();
 }
 
 void Replica::Impl::finish() {
   if (!may_save()) return;
   CHECK(ring_.in_transition());
+  work_.finish();
   finished_ = true;
   activation_.write_last_record();
 }

@@ -93,4 +93,8 @@ bool Round::is_majority(const std::set<Processor>& written) const {
   return is_majority_of_epoch(*choice(), exchanges_, {written.begin(), written.end()});
 }
 
+bool Round::meets_every_majority(const std::set<Processor>& members) const {
+  return meets_every_majority_of_epoch(*choice(), exchanges_, {members.begin(), members.end()});
+}
+
 }  // namespace lockd

@@ -50,6 +50,9 @@ class Round {
   // Whether these are a majority of the votes of the epoch that was chosen.
   bool is_majority(const std::set<base::Processor>& written) const;
 
+  // Whether the other members of that epoch, present or not, cannot form a majority without these.
+  bool meets_every_majority(const std::set<base::Processor>& members) const;
+
  private:
   const ReplicaConfig& config_;
   evs::Configuration ring_;

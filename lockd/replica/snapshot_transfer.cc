@@ -32,10 +32,9 @@ std::vector<base::NodeId> absent_nodes(const Activate& activate) {
 SnapshotServer::SnapshotServer(const SnapshotId& id, std::uint64_t digest, std::size_t chunk_bytes)
     : id_(id), digest_(digest), chunk_bytes_(chunk_bytes) {}
 
-void SnapshotServer::freeze(State& state) {
-  if (!std::exchange(frozen_, true)) {
-    writer_.emplace(state);
-  }
+base::Steps SnapshotServer::freeze(State& state) {
+  if (!std::exchange(frozen_, true))
+    co_yield base::elements_of(writer_.emplace(state).write_head(state));
 }
 
 std::optional<Chunk> SnapshotServer::next(std::size_t under_way) {
@@ -89,41 +88,43 @@ void SnapshotServer::resume(std::uint64_t offset) {
   sending_ = something_left();
 }
 
-Staging::Staging(const SnapshotId& id, Lineage lineage, const StateLimits& limits,
-                 std::size_t log_bytes_max)
-    : id_(id), lineage_(std::move(lineage)), log_bytes_max_(log_bytes_max) {
-  loader_.emplace(limits);
+Staging::Staging(const SnapshotId& id, Lineage lineage, const ReplicaConfig& config,
+                 Replayed replayed)
+    : id_(id), lineage_(std::move(lineage)), config_(config), replayed_(std::move(replayed)) {
+  loader_.emplace(config.state_limits);
 }
 
-bool Staging::log(const evs::Delivery& delivery, const Replayed& replayed) {
+bool Staging::log(const evs::Delivery& delivery) {
   if (complete()) {
-    replay(delivery, replayed);
+    replay(delivery);
     return true;
   }
   if (MUTANT("log_after_snapshot_lost")) return true;
   log_bytes_ += delivery.payload.size();
-  if (log_bytes_ > log_bytes_max_ + offset_) {
+  if (log_bytes_ > config_.staging_log_bytes_max + offset_) {
     return false;
   }
   log_.push_back(delivery);
-  replay_some(kChangesPerDelivery, replayed);
+  if (!work_.is_busy()) replay_some(kChangesPerDelivery);
   return true;
 }
 
 void Staging::add(const Chunk& chunk) {
-  if (chunk.id != id_ || chunk.offset != offset_ || !loader_) {
+  if (chunk.id != id_ || chunk.offset != offset_ || has_all_chunks_) {
     return;
   }
   loader_->add(chunk.bytes);
   offset_ += chunk.bytes.size();
   image_digest_ = chunk.digest;
-  if (chunk.last || loader_->failed()) {
-    load();
-  }
+  has_all_chunks_ = chunk.last || loader_->failed();
+  if (!has_all_chunks_) return;
+  work_.start(load());
+  MUTANT("sessions_loaded_in_one_step") ? work_.finish()
+                                        : void(work_.run(config_.records_per_step));
 }
 
-void Staging::load() {
-  state_ = loader_->finish();
+base::Steps Staging::load() {
+  co_yield base::elements_of(loader_->read_rest(state_));
   loader_.reset();
   if (!state_ || state_->digest() != image_digest_) {
     state_.reset();
@@ -133,32 +134,38 @@ void Staging::load() {
 }
 
 // At least one, whatever it changes.
-void Staging::replay_some(std::size_t changes, const Replayed& replayed) {
-  std::size_t changed = 0;
-  while (replaying() && changed < changes) {
+void Staging::replay_some(std::size_t changes) {
+  if (work_.is_busy()) return void(work_.run(config_.records_per_step));
+  for (std::size_t changed = 0; changed < changes && replaying() && !work_.is_busy();) {
     const evs::Delivery delivery = std::move(log_.front());
     log_.pop_front();
     log_bytes_ -= delivery.payload.size();
-    changed += replay(delivery, replayed);
+    changed += replay(delivery);
   }
 }
 
 bool Staging::complete() const {
-  return state_ && (log_.empty() || MUTANT("ready_before_log_is_replayed"));
+  return state_ && !work_.is_busy() && (log_.empty() || MUTANT("ready_before_log_is_replayed"));
 }
 
 // How much it was: 1 for itself, and what it changed.
-std::size_t Staging::replay(const evs::Delivery& delivery, const Replayed& replayed) {
-  const std::optional<RingMessage> message = decode_ring_message(delivery.payload);
+std::size_t Staging::replay(const evs::Delivery& delivery) {
+  std::optional<RingMessage> message = decode_ring_message(delivery.payload);
   CHECK(message.has_value());  // It was decoded when it was delivered.
-  Effects nobody_is_told;
-  if (const auto* ordered = std::get_if<Ordered>(&message->body)) {
-    state_->apply(delivery.sender, ordered->command, nobody_is_told);
-  } else {
-    apply_activate(delivery.ring, std::get<Activate>(message->body), *state_, nobody_is_told);
+  if (auto* activate = std::get_if<Activate>(&message->body)) {
+    work_.start(replay_activate(delivery, std::move(*activate)));
+    return 1 + work_.run(config_.records_per_step);
   }
-  replayed(delivery, *state_, nobody_is_told);
+  Effects nobody_is_told;
+  state_->apply(delivery.sender, std::get<Ordered>(message->body).command, nobody_is_told);
+  replayed_(delivery, *state_, nobody_is_told);
   return 1 + nobody_is_told.size() + state_->changes().size();
+}
+
+base::Steps Staging::replay_activate(evs::Delivery delivery, Activate activate) {
+  Effects nobody_is_told;
+  co_yield base::elements_of(apply_activate(delivery.ring, activate, *state_, nobody_is_told));
+  replayed_(delivery, *state_, nobody_is_told);
 }
 
 State Staging::take() {
@@ -166,9 +173,10 @@ State Staging::take() {
   return std::move(*state_);
 }
 
-void apply_activate(const RingId& ring, const Activate& activate, State& state, Effects& effects) {
+base::Steps apply_activate(RingId ring, const Activate& activate, State& state, Effects& effects) {
   state.raise_token_base(activate.token_base);
-  state.apply_departures(ring, activate.departures, effects, absent_nodes(activate));
+  const std::vector<base::NodeId> absent = absent_nodes(activate);
+  co_yield base::elements_of(state.apply_departures(ring, activate.departures, effects, absent));
   state.begin_membership(activate.set, activate.reads);
   state.set_lease_terms(activate.leases);
 }

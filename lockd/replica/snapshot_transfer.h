@@ -10,7 +10,9 @@
 #include <optional>
 
 #include "base/bytes.h"
+#include "base/steps.h"
 #include "evs/event.h"
+#include "lockd/replica/config.h"
 #include "lockd/replica/lineage.h"
 #include "lockd/replica/ring_message.h"
 #include "lockd/state/image_loader.h"
@@ -26,9 +28,9 @@ class SnapshotServer {
   // A chunk has so many bytes, but for the last; the digest is the state's.
   SnapshotServer(const SnapshotId& id, std::uint64_t digest, std::size_t chunk_bytes);
 
-  // To be called before next(): the image is of the state as it is now, which may go on at once. A
+  // To be run before next(): the image is of the state as it is now, which may go on afterwards. A
   // second call does nothing. One server of a state at a time: CHECK.
-  void freeze(State& state);
+  [[nodiscard]] base::Steps freeze(State& state);
 
   const SnapshotId& id() const { return id_; }
 
@@ -68,37 +70,37 @@ class SnapshotServer {
 // when it has caught up.
 class Staging {
  public:
+  // Hears of each step that is replayed, and of the state after it.
+  using Replayed = std::function<void(const evs::Delivery&, const State&, const Effects&)>;
+
   // Begins at the delivery of a SNAPSHOT in an active epoch; `lineage` is that of the epoch's
-  // tables.
-  Staging(const SnapshotId& id, Lineage lineage, const StateLimits& limits,
-          std::size_t log_bytes_max);
+  // tables. `config` must outlive the staging.
+  Staging(const SnapshotId& id, Lineage lineage, const ReplicaConfig& config, Replayed replayed);
 
   const SnapshotId& id() const { return id_; }
   Lineage& lineage() { return lineage_; }
   const Lineage& lineage() const { return lineage_; }
 
-  // Hears of each step that is replayed, and of the state after it.
-  using Replayed = std::function<void(const evs::Delivery&, const State&, const Effects&)>;
-
   // What the order brings after the SNAPSHOT: the delivery of a command or of an ACTIVATE. Replays
   // it at once if nothing is before it, otherwise a few of those that are, so that they grow fewer.
   // False if the log is full: the staging is of no use any more.
-  bool log(const evs::Delivery& delivery, const Replayed& replayed);
+  bool log(const evs::Delivery& delivery);
 
-  // A chunk, which is read at once; one that does not continue what is here is ignored.
+  // A chunk that does not continue what is here is ignored.
   void add(const Chunk& chunk);
 
-  // Replays deliveries of the log until they have changed about so much, once the image is read.
-  void replay_some(std::size_t changes, const Replayed& replayed);
+  // Once all chunks are here, this reads some more of the image, or else replays deliveries of the
+  // log until they have changed about so much.
+  void replay_some(std::size_t changes);
 
   // Whether chunks are missing.
-  bool reading() const { return !state_ && !broken_; }
+  bool reading() const { return !has_all_chunks_; }
 
   // Bytes of the image that are here.
   std::uint64_t offset() const { return offset_; }
 
   // Whether replay_some() has something to do.
-  bool replaying() const { return state_ && !log_.empty(); }
+  bool replaying() const { return work_.is_busy() || (state_ && !log_.empty()); }
 
   // The state is here, as it is at this place in the order.
   bool complete() const;
@@ -113,22 +115,27 @@ class Staging {
   State take();
 
  private:
-  std::size_t replay(const evs::Delivery& delivery, const Replayed& replayed);
-  void load();
+  std::size_t replay(const evs::Delivery& delivery);
+  base::Steps replay_activate(evs::Delivery delivery, Activate activate);
+  base::Steps load();
 
   SnapshotId id_;
   Lineage lineage_;
-  std::size_t log_bytes_max_;
+  const ReplicaConfig& config_;
+  Replayed replayed_;
   std::optional<State::Loader> loader_;  // While it reads.
   std::uint64_t offset_ = 0;
   std::uint64_t image_digest_ = 0;
   std::size_t log_bytes_ = 0;
   std::deque<evs::Delivery> log_;
   std::optional<State> state_;
+  bool has_all_chunks_ = false;
   bool broken_ = false;
+  base::StepRunner work_;  // The end of the load, or an ACTIVATE. The log waits for it.
 };
 
 // Applies an ACTIVATE that has a donor to a table of that donor's label.
-void apply_activate(const RingId& ring, const Activate& activate, State& state, Effects& effects);
+[[nodiscard]] base::Steps apply_activate(RingId ring, const Activate& activate, State& state,
+                                         Effects& effects);
 
 }  // namespace lockd

@@ -12,9 +12,11 @@ void StopAnnouncements::announce() {
   if (!std::exchange(announces_, true)) send();
 }
 
+// In an active epoch, the delivery may spare this daemon saving the table [safety rule 112].
 bool StopAnnouncements::is_announcing() const {
   const MemberSetPtr set = members_.member_set();
-  return announces_ && !delivered_ && set != nullptr && !set->settings.retaining.empty();
+  return announces_ && !delivered_ && set != nullptr &&
+         (epoch_.active || !set->settings.retaining.empty());
 }
 
 void StopAnnouncements::send() {
@@ -25,7 +27,7 @@ void StopAnnouncements::send() {
 // A daemon that is in the ring speaks for its node itself.
 void StopAnnouncements::begin_ring() {
   stopping_.clear();
-  if (!MUTANT("skipped_save_outlives_ring")) majority_stays_ = false;
+  if (!MUTANT("skipped_save_outlives_ring")) others_keep_table_ = false;
   const MemberSetPtr set = members_.member_set();
   std::erase_if(unrecorded_, [&](const Processor& daemon) {
     return set == nullptr || set->find(daemon.node) == nullptr ||
@@ -54,17 +56,18 @@ void StopAnnouncements::on_command(const Processor& sender, const Command::Body&
   }
   if (sender != self_) return;
   delivered_ = !ring_.in_transition();
-  if (delivered_ && epoch_.active) majority_stays_ = others_keep_table();
+  if (delivered_ && epoch_.active) others_keep_table_ = enough_holders_stay();
 }
 
-bool StopAnnouncements::others_keep_table() const {
+bool StopAnnouncements::enough_holders_stay() const {
   std::set<Processor> staying = epoch_.active->holders;
   if (MUTANT("stop_relies_on_loaders"))
     staying.insert(ring_.regular().members.begin(), ring_.regular().members.end());
   std::erase_if(staying, [&](const Processor& one) {
     return MUTANT("stops_rely_on_each_other") ? one == self_ : stopping_.contains(one);
   });
-  return activation_.round()->is_majority(staying);
+  return MUTANT("half_of_the_votes_saves") ? activation_.round()->is_majority(staying)
+                                           : activation_.round()->meets_every_majority(staying);
 }
 
 }  // namespace lockd

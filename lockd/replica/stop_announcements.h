@@ -22,8 +22,8 @@ class StopAnnouncements : private ReplicaContext {
   void on_epoch_confirmed();
   void on_command(const Processor& sender, const Command::Body& command);
 
-  // Whether the table holders that had not announced a stop before this node are a majority.
-  bool majority_stays() const { return majority_stays_; }
+  // Whether every majority includes a table holder that had not announced a stop before this node.
+  bool others_keep_table() const { return others_keep_table_; }
 
   // The daemons that have announced their stop outside an epoch. A successor takes the list over.
   const std::set<Processor>& unrecorded() const { return unrecorded_; }
@@ -31,13 +31,13 @@ class StopAnnouncements : private ReplicaContext {
 
  private:
   void send();
-  bool others_keep_table() const;
+  bool enough_holders_stay() const;
 
   const Activation& activation_;
   const RingMembers& members_;
   bool announces_ = false;
   bool delivered_ = false;  // NODE_STOPPING has followed the last NODE_PRESENT.
-  bool majority_stays_ = false;
+  bool others_keep_table_ = false;
   std::set<Processor> stopping_;    // In the active epoch.
   std::set<Processor> unrecorded_;  // At most one for each member.
 };

@@ -28,6 +28,7 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
   }
 
   if (!activate.donor) {
+    discards_.add(epoch_.table);
     epoch_.table.emplace(EpochState::Table{State(config_.state_limits), epoch_.new_lineage(), 0,
                                            attempt, choice.origin});
     State& state = epoch_.table->state;
@@ -50,23 +51,34 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
     epoch_.table->attempt = attempt;
     epoch_.table->origin = choice.origin;
     transfer_.stop_loading();
-    Effects effects;
-    apply_activate(ring_.regular().id, activate, epoch_.table->state, effects);
-    note_applied(*delivering_, epoch_.table->state, effects);
-    if (watcher_ != nullptr) watcher_->departed(epoch_.table->state, effects);
-    take_effects(now, std::move(effects), 0);
-    if (std::exchange(epoch_.table->is_saved, false)) {
-      ++statistics_.saved_tables_used;
-      expiry_.on_loaded(now);
-      MUTATE("downtime_counts_as_wait", expiry_.plant_expired_waits());
-    }
-    expiry_.update_waits();
     if (epoch_.active->holders.size() == ring_.regular().members.size()) {
       transfer_.stop_serving();  // Who wanted the rest is gone.
     }
-    return;
+    return begin_work(continue_table(now, *delivering_, std::move(activate)));
   }
   transfer_.on_activate(*delivering_, *activate.donor);
+}
+
+// The epoch is not confirmed before the last step, so nobody is answered from a table that is only
+// partly changed [safety rule 145].
+base::Steps Replica::Impl::continue_table(Instant now, evs::Delivery delivery, Activate activate) {
+  State& state = epoch_.table->state;
+  Effects effects;
+  co_yield base::elements_of(apply_activate(ring_.regular().id, activate, state, effects));
+  note_applied(delivery, state, effects);
+  for (Effect& effect : effects) {
+    if (watcher_ != nullptr) watcher_->departure_caused(state, effect);
+    take_effect(now, std::move(effect), 0);
+    co_yield 1;
+  }
+  if (watcher_ != nullptr) watcher_->departed(state);
+  if (ring_.in_transition()) held_.delay();
+  if (std::exchange(epoch_.table->is_saved, false)) {
+    ++statistics_.saved_tables_used;
+    co_yield base::elements_of(expiry_.on_loaded(now));
+    MUTATE("downtime_counts_as_wait", expiry_.plant_expired_waits());
+  }
+  co_yield base::elements_of(expiry_.update_waits());
 }
 
 // The table they came of is no longer this node's: what was not told is asked again [safety rule
@@ -79,20 +91,20 @@ void Replica::Impl::discard_effects() {
   own_.send_all_again();
 }
 
+// Returns whether the effect is for this daemon.
+bool Replica::Impl::take_effect(Instant now, Effect&& effect, std::uint64_t command) {
+  expiry_.on_effect(now, delivered_, effect);
+  reports_.on_effect(effect);
+  if (const auto* changed = std::get_if<HttpChanged>(&effect))
+    changed_http_sessions_.push_back(changed->id);
+  if (std::visit([](const auto& e) { return e.at; }, effect) != self_) return false;
+  held_.add(std::move(effect), command, epoch_.table->state.next_token());
+  return true;
+}
+
 void Replica::Impl::take_effects(Instant now, Effects&& effects, std::uint64_t command) {
   bool to_tell = false;
-  for (Effect& effect : effects) {
-    expiry_.on_effect(now, delivered_, effect);
-    reports_.on_effect(effect);
-    if (const auto* changed = std::get_if<HttpChanged>(&effect))
-      changed_http_sessions_.push_back(changed->id);
-    const Processor at = std::visit([](const auto& e) { return e.at; }, effect);
-    if (at != self_) {
-      continue;
-    }
-    to_tell = true;
-    held_.add(std::move(effect), command, epoch_.table->state.next_token());
-  }
+  for (Effect& effect : effects) to_tell |= take_effect(now, std::move(effect), command);
   if (ring_.in_transition()) {
     held_.delay();
   }
@@ -176,7 +188,7 @@ void Replica::Impl::note_applied(const evs::Delivery& delivery, const State& sta
 void Replica::Impl::on(Instant, const Processor& origin, Snapshot&& m) {
   if (!epoch_.active || origin != epoch_.active->server) return;
   transfer_.on_snapshot(origin, m);
-  if (epoch_.follows() && origin == self_) transfer_.freeze(epoch_.table->state);
+  if (epoch_.follows() && origin == self_) begin_work(transfer_.freeze(epoch_.table->state));
   step(true);
 }
 
@@ -200,10 +212,11 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ready&& m) {
 
 void Replica::Impl::adopt_staging(Instant now) {
   checks_.discard();
+  discards_.add(epoch_.table);
   epoch_.table.emplace(transfer_.take_table(activation_.last_attempt()));
   epoch_.table->origin = activation_.choice()->origin;
   discard_effects();
-  expiry_.on_loaded(now);
+  begin_work(expiry_.on_loaded(now));
   if (watcher_ != nullptr) watcher_->replaced(epoch_.table->state);
   ++statistics_.snapshots_loaded;
   if (epoch_.serving()) {
@@ -249,8 +262,8 @@ bool Replica::Impl::tokens_reserved() const {
 void Replica::Impl::plant_early_marks() {
   if (!epoch_.follows()) return;
   Effects effects;
-  epoch_.table->state.apply_departures(ring_.regular().id, epoch_.table->lineage.departures(),
-                                       effects);
+  base::finish(epoch_.table->state.apply_departures(ring_.regular().id,
+                                                    epoch_.table->lineage.departures(), effects));
   take_effects(ring_.now(), std::move(effects), 0);
 }
 #endif

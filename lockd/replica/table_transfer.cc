@@ -47,20 +47,21 @@ void TableTransfer::on_snapshot(const Processor& origin, const Snapshot& m) {
     }
   } else if (!staging_ || staging_->reading()) {
     statistics_.snapshots_restarted += staging_ ? 1 : 0;
-    staging_.emplace(id, epoch_.new_lineage(), config_.state_limits, config_.staging_log_bytes_max);
+    stop_loading();
+    staging_ = std::make_unique<Staging>(id, epoch_.new_lineage(), config_, replayed_);
   }
 }
 
 // The snapshot that this node serves is the table as it is now.
-void TableTransfer::freeze(State& state) {
-  if (!MUTANT("image_is_of_a_later_table")) server_->freeze(state);
+base::Steps TableTransfer::freeze(State& state) {
+  if (!MUTANT("image_is_of_a_later_table")) co_yield base::elements_of(server_->freeze(state));
 }
 
 std::optional<Chunk> TableTransfer::poll_chunk(std::size_t room, State& state) {
   constexpr std::size_t kChunkOverhead = 128;
   if (!server_ || epoch_.active->server != self_ || room < config_.chunk_bytes + kChunkOverhead)
     return std::nullopt;
-  if (MUTANT("image_is_of_a_later_table")) server_->freeze(state);
+  if (MUTANT("image_is_of_a_later_table")) base::finish(server_->freeze(state));
   std::optional<Chunk> chunk = server_->next(window_.size());
   if (chunk && !MUTANT("chunk_window_is_fixed")) window_.on_sent(ring_.now().boot);
   return chunk;
@@ -94,7 +95,7 @@ void TableTransfer::on_activate(const evs::Delivery& delivery, const Label& dono
     staging_->lineage() = epoch_.new_lineage();
     ++statistics_.stagings_kept;
   } else if (staging_) {
-    staging_.reset();
+    stop_loading();
     ++statistics_.snapshots_restarted;
   }
   server_.reset();
@@ -113,7 +114,7 @@ void TableTransfer::request() {
 void TableTransfer::on_command(const evs::Delivery& delivery) {
   if (!staging_ || log_in_staging(delivery)) return;
   // The log is full, so the node loads again from a later place in the order [safety rule 54].
-  staging_.reset();
+  stop_loading();
   ++statistics_.snapshots_restarted;
   if (epoch_.active->confirmed) ring_.send(Want{});
 }
@@ -121,10 +122,10 @@ void TableTransfer::on_command(const evs::Delivery& delivery) {
 // What is being delivered, in the log of the snapshot that loads. It may be what completes it.
 bool TableTransfer::log_in_staging(const evs::Delivery& delivery) {
   const bool was_complete = staging_->complete();
-  if (!staging_->log(delivery, replayed_)) {
+  if (!staging_->log(delivery)) {
     return false;
   }
-  tell_ready(was_complete);
+  review_staging(was_complete);
   return true;
 }
 
@@ -144,25 +145,24 @@ void TableTransfer::on(const Processor& origin, Chunk&& m) {
   }
   const bool was_complete = staging_->complete();
   staging_->add(m);
-  if (staging_->broken()) {
-    ring_.stop("state digest differs: the loaded snapshot does not match its sender's table");
-    return;
-  }
-  tell_ready(was_complete);
+  review_staging(was_complete);
 }
 
 // A bounded part of what the order brought while the image came. Not in a transition, which is
 // short.
 void TableTransfer::replay_some() {
   if (!ring_.in_transition() && staging_ && staging_->replaying()) {
-    staging_->replay_some(config_.replay_step, replayed_);
-    tell_ready(false);
+    staging_->replay_some(config_.replay_step);
+    review_staging(false);
   }
 }
 
-// The staging is complete now; what comes from here on it replays at once [safety rule 60]. In a
-// ring that is not active yet that is told when it is.
-void TableTransfer::tell_ready(bool was_complete) {
+// A staging that is complete replays at once what comes from here on [safety rule 60]. In a ring
+// that is not active yet, READY is sent when it is.
+void TableTransfer::review_staging(bool was_complete) {
+  if (staging_->broken())
+    return ring_.stop(
+        "state digest differs: the loaded snapshot does not match its sender's table");
   if (!was_complete && staging_->complete() && epoch_.active && epoch_.active->confirmed &&
       !ring_.in_transition()) {
     ring_.send(Ready{staging_->id(), staging_->image_digest()});

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -34,7 +35,7 @@ class TableTransfer : private ReplicaContext {
   // Serving.
   void start_snapshot();
   std::optional<Chunk> poll_chunk(std::size_t room, State& state);
-  void freeze(State& state);
+  [[nodiscard]] base::Steps freeze(State& state);
   bool contradicts(const Ready& ready) const;
   void stop_serving() { server_.reset(); }
 
@@ -45,7 +46,9 @@ class TableTransfer : private ReplicaContext {
   bool is_replaying() const { return staging_ && staging_->replaying(); }
   void replay_some();
   EpochState::Table take_table(const Attempt& attempt);
-  void stop_loading() { staging_.reset(); }
+  void stop_loading() {
+    if (staging_) discards_.add(staging_);
+  }
 
   void check_invariants() const;
 
@@ -55,10 +58,10 @@ class TableTransfer : private ReplicaContext {
     return {config_.chunks_under_way, config_.chunks_under_way_max};
   }
   bool log_in_staging(const evs::Delivery& delivery);
-  void tell_ready(bool was_complete);
+  void review_staging(bool was_complete);
 
   Staging::Replayed replayed_;
-  std::optional<Staging> staging_;
+  std::unique_ptr<Staging> staging_;
   std::optional<SnapshotServer> server_;
   ChunkWindow window_ = new_window();
   std::uint64_t bytes_loaded_ = 0;

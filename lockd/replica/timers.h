@@ -37,8 +37,6 @@ class Timers {
     }
   }
 
-  void clear() { *this = {}; }
-
   // Returns at most `most` keys whose timers expired `late` ago. They expire once more after
   // `again`, because the command that the caller sends may be lost.
   std::vector<Key> take_due(base::Instant now, base::Duration late, base::Duration again,

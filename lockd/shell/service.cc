@@ -304,6 +304,9 @@ std::optional<Outgoing> Service::poll_multicast(std::size_t room) {
 }
 
 void Service::shed_memory(Instant now) {
+  if (disposal_.busy()) return;
+  if (Discards::Objects objects = daemon_->take_discards(); !objects.empty())
+    return disposal_.run([objects = std::move(objects)]() mutable { objects.clear(); }, [] {});
   if (!memory_.is_due(now.boot, [] { return base::read_clock(CLOCK_THREAD_CPUTIME_ID); })) return;
   daemon_->shed_memory();
   member_->shed_memory();

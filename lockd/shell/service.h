@@ -20,6 +20,7 @@
 #include "lockd/shell/admin/administration.h"
 #include "lockd/shell/admin/members_file.h"
 #include "lockd/shell/agents/agent_listener.h"
+#include "lockd/shell/background.h"
 #include "lockd/shell/busy_polling.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"
@@ -169,6 +170,7 @@ class Service : private evs::net::Member::Listener,
   std::unique_ptr<evs::net::Member> member_;
   ClockWatch clock_watch_;
   IdleMemory memory_;
+  Background disposal_{loop_};
   BusyPolling polling_;
   bool may_poll_ = false;
   std::optional<RingLogFile> ring_log_;  // Reads what the member has recorded.

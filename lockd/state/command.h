@@ -46,7 +46,7 @@ constexpr std::size_t kRingLinksMax = 64;
 constexpr std::size_t kHoldsMax = 64;
 constexpr std::size_t kRightsPublishedMax = 128;
 
-// What is kept of a client's command line, for people who ask who holds a lock.
+// What is kept of a client's label, for people who ask who holds a lock.
 constexpr std::size_t kProgramBytesMax = 64;
 
 // The name of an agent comes on top of that.
@@ -388,6 +388,19 @@ struct HolderGone {
   friend bool operator==(const HolderGone&, const HolderGone&) = default;
 };
 
+// Adds base::fixed_phrase::kOnlyBackground to the label of one of the sender's sessions.
+struct OnlyBackground {
+  SessionId session{};
+  Generation generation{};
+
+  static void fields(auto& io, auto& v) {
+    io("session", v.session);
+    io("generation", v.generation);
+  }
+
+  friend bool operator==(const OnlyBackground&, const OnlyBackground&) = default;
+};
+
 struct Command {
   using Body =
       std::variant<Open, Resume, Detached, Close, Acquire, Release, Cancel, Expire, Purge, ColdEnd,
@@ -397,7 +410,7 @@ struct Command {
                    EndDeadlock, Publish, KeepLock, HoldTick, NodePresent, SetPermissions,
                    RaiseLease, Revoke, OpenHttp, RenewHttp, CloseHttp, OperateHttp, Recover,
                    ConfirmFencing, NodeStopping, NodeStopped, Locate, HolderGone, ClaimGroup,
-                   UpdateCopies>;
+                   UpdateCopies, OnlyBackground>;
 
   // The regular configuration in which it was multicast, as its RingMessage says. Numbered in
   // another, it is dropped by all.

@@ -1,6 +1,5 @@
 #include "lockd/state/consistency.h"
 
-#include <algorithm>
 #include <cstddef>
 
 namespace lockd {
@@ -15,69 +14,67 @@ bool is_at_barrier(const State& state, RequestId number, const HttpRequest& arri
 
 // Each open HTTP session has its details, and its unfinished requests are exactly its locks and
 // its arrivals.
-bool has_consistent_http_sessions(const State& state) {
+std::generator<bool> check_http_sessions(const State& state) {
   for (const auto& [id, session] : state.sessions()) {
-    if (session.unattached() && (state.http_sessions().find(id) == nullptr || session.has_daemon()))
-      return false;
+    co_yield !session.unattached() ||
+        (state.http_sessions().find(id) != nullptr && !session.has_daemon());
   }
   for (const auto& [id, http] : state.http_sessions().all()) {
     const Session* session = state.find(id);
-    if (session != nullptr && session->dead() && http.participants.empty()) continue;
-    if (session == nullptr || !session->unattached()) return false;
+    const bool has_ended = session != nullptr && session->dead() && http.participants.empty();
+    co_yield has_ended || (session != nullptr && session->unattached());
+    if (has_ended) continue;
     std::size_t live = 0;
     for (const auto& [lock, request] : http.requests) {
+      const bool is_lock = state.find_lock(id, lock).has_value();
       if (request.is_arrival()) {
-        if (request.ended || state.find_lock(id, lock) || !is_at_barrier(state, lock, request))
-          return false;
-        continue;
+        co_yield !request.ended && !is_lock && is_at_barrier(state, lock, request);
+      } else {
+        co_yield request.ended.has_value() != is_lock;
+        live += is_lock ? 1 : 0;
       }
-      if (request.ended.has_value() == state.find_lock(id, lock).has_value()) return false;
-      live += request.ended ? 0 : 1;
     }
-    if (live != state.locks().count_of(id)) return false;
+    co_yield live == state.locks().count_of(id);
   }
-  return true;
 }
 
 // Each failure is a session, and only its own kind of session can stand as failed.
-bool has_consistent_failures(const State& state) {
+std::generator<bool> check_failures(const State& state) {
   std::size_t failed = 0;
   for (const auto& [id, session] : state.sessions()) {
-    if (session.failed() != (state.failures().find(id) != nullptr)) return false;
     const bool is_failure = session.kind() == SessionKind::failure;
-    if (session.failed() != (is_failure && !session.dead())) return false;
-    if (is_failure && (session.has_daemon() || session.leaves_orphans())) return false;
+    co_yield session.failed() == (state.failures().find(id) != nullptr) &&
+        session.failed() == (is_failure && !session.dead()) &&
+        !(is_failure && (session.has_daemon() || session.leaves_orphans()));
     failed += session.failed() ? 1 : 0;
   }
-  return failed == state.failures().all().size() &&
-         std::ranges::all_of(state.failures().suspects(),
-                             [&](const auto& one) { return state.find(one.first) != nullptr; });
+  co_yield failed == state.failures().all().size();
+  for (const auto& [id, suspect] : state.failures().suspects()) co_yield state.find(id) != nullptr;
 }
 
 }  // namespace
 
-bool is_consistent(const State& state) {
-  std::size_t owners = state.locks().count_of(kNobody) > 0 ? 1 : 0;
+std::generator<bool> check_consistency(const State& state) {
+  const dlm::Table& locks = state.locks();
+  std::size_t owners = locks.count_of(kNobody) > 0 ? 1 : 0;
   for (const auto& [id, session] : state.sessions()) {
-    if (base::value(id) >= state.locks().next_token()) return false;
-    if (state.locks().count_of(id) > 0) ++owners;
+    co_yield base::value(id) < locks.next_token();
+    if (locks.count_of(id) > 0) ++owners;
   }
   for (const auto& [id, hold] : state.minimum_holds().all()) {
-    if (base::value(id) >= state.locks().next_token() || state.find(id) != nullptr) return false;
-    if (state.locks().count_of(id) > 0) ++owners;
+    co_yield base::value(id) < locks.next_token() && state.find(id) == nullptr;
+    if (locks.count_of(id) > 0) ++owners;
   }
   for (const auto& [name, lockspace] : state.lockspaces().all()) {
-    for (const SessionId user : lockspace.users) {
-      if (state.find(user) == nullptr) return false;
-    }
+    for (const SessionId user : lockspace.users) co_yield state.find(user) != nullptr;
   }
   for (const SessionId id : state.barriers().sessions()) {
     const Session* session = state.find_participant(id);
-    if (!session || session->ended()) return false;
+    co_yield session != nullptr && !session->ended();
   }
-  if (state.barriers().next_generation() > state.locks().next_token()) return false;
-  return owners == state.locks().sessions() && has_consistent_http_sessions(state) &&
-         has_consistent_failures(state);
+  co_yield state.barriers().next_generation() <= locks.next_token() && owners == locks.sessions();
+  co_yield base::elements_of(check_http_sessions(state));
+  co_yield base::elements_of(check_failures(state));
 }
 
 }  // namespace lockd

@@ -2,11 +2,14 @@
 // bytes before.
 #pragma once
 
+#include <generator>
+
 #include "lockd/state/state.h"
 
 namespace lockd {
 
-// No lock may lack its session, and no session may have an id that has not been drawn yet.
-bool is_consistent(const State& state);
+// Yields the result of one small check at a time, and must not be continued after a failed one. No
+// lock may lack its session, and no session may have an id that has not been drawn yet.
+std::generator<bool> check_consistency(const State& state);
 
 }  // namespace lockd

@@ -28,14 +28,17 @@ std::uint64_t digest_of_record(SessionId id, const Record& record) {
 }
 
 template <typename Record>
-void write_records(base::ByteWriter& out, const std::map<SessionId, Record>& records) {
+base::Steps write_records(base::ByteWriter& out, const std::map<SessionId, Record>& records) {
   out.u32(static_cast<std::uint32_t>(records.size()));
-  for (const auto& [id, record] : records) out.bytes16(bytes_of_record(id, record));
+  for (const auto& [id, record] : records) {
+    out.bytes16(bytes_of_record(id, record));
+    co_yield 1;
+  }
 }
 
 template <typename Record>
-std::map<SessionId, Record> read_records(base::ByteReader& in) {
-  std::map<SessionId, Record> records;
+std::generator<std::pair<SessionId, Record>> read_records(base::ByteReader& in) {
+  std::optional<SessionId> last;
   for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
     base::FieldReader fields(in.bytes16(), base::Counts::one_byte);
     SessionId id{};
@@ -47,10 +50,9 @@ std::map<SessionId, Record> read_records(base::ByteReader& in) {
       if (has_details) Record::details(fields, record);
       if (has_details != record.has_details() || (record.gathers && !record.open)) in.fail();
     }
-    if (!fields.finish() || (!records.empty() && id <= records.rbegin()->first)) in.fail();
-    if (!in.failed()) records.emplace(id, record);
+    if (!fields.finish() || id <= std::exchange(last, id)) in.fail();
+    if (!in.failed()) co_yield std::pair(id, std::move(record));
   }
-  return records;
 }
 
 }  // namespace
@@ -109,26 +111,28 @@ void Failures::set_stopped(base::NodeId node, bool stopped) {
   if (!stopped && stopped_.erase(node) > 0) digest_ -= term;
 }
 
-void Failures::serialize(base::ByteWriter& out) const {
-  write_records(out, failures_);
-  write_records(out, suspects_);
+base::Steps Failures::write_image(base::ByteWriter& out) const {
+  co_yield base::elements_of(write_records(out, failures_));
+  co_yield base::elements_of(write_records(out, suspects_));
   out.u8(static_cast<std::uint8_t>(stopped_.size()));
   for (const base::NodeId node : stopped_) out.node(node);
 }
 
-Failures Failures::deserialize(base::ByteReader& in) {
-  Failures table;
+base::Steps Failures::read_image(base::ByteReader& in) {
   for (const auto& [id, failure] : read_records<Failure>(in)) {
-    if (failure.open && table.find_open(failure.holder, failure.lockspace)) in.fail();
-    table.put(id, failure);
+    if (failure.open && find_open(failure.holder, failure.lockspace)) in.fail();
+    put(id, failure);
+    co_yield 1;
   }
-  for (const auto& [id, suspect] : read_records<Suspect>(in)) table.put(id, suspect);
+  for (const auto& [id, suspect] : read_records<Suspect>(in)) {
+    put(id, suspect);
+    co_yield 1;
+  }
   for (std::uint32_t left = in.u8(); left > 0; --left) {
     const base::NodeId node = in.node();
-    if (!table.stopped_.empty() && node <= *table.stopped_.rbegin()) in.fail();
-    table.set_stopped(node, true);
+    if (!stopped_.empty() && node <= *stopped_.rbegin()) in.fail();
+    set_stopped(node, true);
   }
-  return table;
 }
 
 }  // namespace lockd

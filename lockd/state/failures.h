@@ -15,6 +15,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/retention.h"
+#include "base/steps.h"
 #include "liblock/protocol/retention_messages.h"
 
 namespace lockd {
@@ -105,10 +106,9 @@ class Failures {
   // It is 0 while there are no records.
   std::uint64_t digest() const { return digest_; }
 
-  void serialize(base::ByteWriter& out) const;
-
-  // Marks the reader as failed if the bytes are invalid.
-  static Failures deserialize(base::ByteReader& in);
+  // read_image() needs an empty table, and marks the reader as failed if the bytes are invalid.
+  [[nodiscard]] base::Steps write_image(base::ByteWriter& out) const;
+  [[nodiscard]] base::Steps read_image(base::ByteReader& in);
 
  private:
   std::map<base::SessionId, Failure> failures_;

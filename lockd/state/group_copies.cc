@@ -299,7 +299,7 @@ void GroupCopies::count(const GroupKey& group, const GroupRecord& record) {
   entries_by_owner_[record.owner] += record.entries.size();
 }
 
-void GroupCopies::serialize(base::ByteWriter& out) const {
+base::Steps GroupCopies::write_image(base::ByteWriter& out) const {
   out.u32(static_cast<std::uint32_t>(records_.size()));
   base::Buffer bytes;
   for (const auto& [group, record] : records_) {
@@ -308,13 +308,15 @@ void GroupCopies::serialize(base::ByteWriter& out) const {
     io("group", group);
     head_fields(io, record);
     io("entries", static_cast<std::uint32_t>(record.entries.size()));
-    for (const auto& [number, entry] : record.entries) entry_fields(io, entry);
+    for (const auto& [number, entry] : record.entries) {
+      entry_fields(io, entry);
+      co_yield 1;
+    }
     out.bytes32(bytes);
   }
 }
 
-GroupCopies GroupCopies::deserialize(base::ByteReader& in) {
-  GroupCopies copies;
+base::Steps GroupCopies::read_image(base::ByteReader& in) {
   for (std::uint32_t records = in.u32(); records > 0 && !in.failed(); --records) {
     base::FieldReader io(in.bytes32(), base::Counts::one_byte);
     GroupKey group;
@@ -328,16 +330,15 @@ GroupCopies GroupCopies::deserialize(base::ByteReader& in) {
       if (entry.id.number <= std::exchange(previous, entry.id.number) ||
           entry.generation > record.generation)
         io.bytes().fail();
-      copies.digest_ += copy_hash(group, entry);
+      digest_ += copy_hash(group, entry);
       record.entries.emplace_hint(record.entries.end(), previous, std::move(entry));
+      co_yield 1;
     }
-    const bool is_in_order = copies.records_.empty() || copies.records_.rbegin()->first < group;
-    copies.count(group, record);
-    if (!io.finish() || !is_in_order || record.entries.empty() || copies.entries_ > kEntriesMax)
-      in.fail();
-    copies.records_.emplace_hint(copies.records_.end(), group, std::move(record));
+    const bool is_in_order = records_.empty() || records_.rbegin()->first < group;
+    count(group, record);
+    if (!io.finish() || !is_in_order || record.entries.empty() || entries_ > kEntriesMax) in.fail();
+    records_.emplace_hint(records_.end(), group, std::move(record));
   }
-  return copies;
 }
 
 }  // namespace lockd

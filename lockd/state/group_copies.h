@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/steps.h"
 #include "lockd/state/group_commands.h"
 #include "lockd/state/session_table.h"
 
@@ -79,10 +80,10 @@ class GroupCopies {
 
   // It is 0 while there is no record.
   std::uint64_t digest() const { return digest_; }
-  void serialize(base::ByteWriter& out) const;
 
-  // Marks the reader as failed if the bytes are invalid.
-  static GroupCopies deserialize(base::ByteReader& in);
+  // read_image() needs an empty table, and marks the reader as failed if the bytes are invalid.
+  [[nodiscard]] base::Steps write_image(base::ByteWriter& out) const;
+  [[nodiscard]] base::Steps read_image(base::ByteReader& in);
 
  private:
   bool has_room(const ClaimGroup& claim, std::size_t more) const;

@@ -141,7 +141,7 @@ void HttpSessions::add_event(SessionId id, RequestId lock) {
   put(id, lock, request);
 }
 
-void HttpSessions::serialize(base::ByteWriter& out) const {
+base::Steps HttpSessions::write_image(base::ByteWriter& out) const {
   out.u32(static_cast<std::uint32_t>(sessions_.size()));
   for (const auto& [id, session] : sessions_) {
     out.u64(base::value(id));
@@ -162,12 +162,13 @@ void HttpSessions::serialize(base::ByteWriter& out) const {
       out.u64(request.event);
       if (request.leader_value) out.bytes16(base::bytes_of(*request.leader_value));
       if (request.is_arrival()) out.u64(base::value(request.participant));
+      co_yield 1;
     }
+    co_yield 1;
   }
 }
 
-HttpSessions HttpSessions::deserialize(base::ByteReader& in) {
-  HttpSessions table;
+base::Steps HttpSessions::read_image(base::ByteReader& in) {
   SessionId last{};
   for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
     const SessionId id{in.u64()};
@@ -176,13 +177,13 @@ HttpSessions HttpSessions::deserialize(base::ByteReader& in) {
                         RequestId{in.u64()}};
     if (id <= std::exchange(last, id)) in.fail();
     if (in.failed()) break;
-    table.add(id, std::move(session));
-    table.read_requests(in, id);
+    add(id, std::move(session));
+    co_yield base::elements_of(read_requests(in, id));
+    co_yield 1;
   }
-  return table;
 }
 
-void HttpSessions::read_requests(base::ByteReader& in, SessionId id) {
+base::Steps HttpSessions::read_requests(base::ByteReader& in, SessionId id) {
   const HttpSession& session = sessions_.at(id);
   RequestId last{};
   for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
@@ -206,6 +207,7 @@ void HttpSessions::read_requests(base::ByteReader& in, SessionId id) {
       in.fail();
     }
     put(id, lock, request);
+    co_yield 1;
   }
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "base/bytes.h"
+#include "base/steps.h"
 #include "lockd/state/session_table.h"
 
 namespace lockd {
@@ -54,8 +55,7 @@ struct HttpSession {
 
 class HttpSessions {
  public:
-  // The callers share this many requests. All of them are part of the image's head, which is
-  // written in one step.
+  // The callers share this many requests.
   static constexpr std::size_t kRequestsMax = 524'288;
 
   // A request with a leader's value takes as much room in the image as this many others.
@@ -88,13 +88,12 @@ class HttpSessions {
   // It is 0 without sessions.
   std::uint64_t digest() const { return digest_; }
 
-  void serialize(base::ByteWriter& out) const;
-
-  // Marks the reader as failed if the bytes are invalid.
-  static HttpSessions deserialize(base::ByteReader& in);
+  // read_image() needs an empty table, and marks the reader as failed if the bytes are invalid.
+  [[nodiscard]] base::Steps write_image(base::ByteWriter& out) const;
+  [[nodiscard]] base::Steps read_image(base::ByteReader& in);
 
  private:
-  void read_requests(base::ByteReader& in, SessionId id);
+  base::Steps read_requests(base::ByteReader& in, SessionId id);
   void add_to_indexes(SessionId id, RequestId lock, const HttpRequest& request);
   void remove_from_indexes(SessionId id, RequestId lock, const HttpRequest& request);
 

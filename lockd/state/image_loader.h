@@ -16,25 +16,23 @@ class State::Loader {
   Loader(const Loader&) = delete;
   Loader& operator=(const Loader&) = delete;
 
-  // Takes the next bytes, and reads them but for what is not complete: so a call costs what it
-  // brings, but for the one that completes sessions, lockspaces and barriers, which are read in one
-  // go. After a failure nothing is looked at any more.
+  // Takes the next bytes. It reads those of locks at once, and keeps all others for read_rest(), so
+  // a call costs what it brings. After a failure nothing is looked at any more.
   void add(base::Bytes bytes);
 
   bool failed() const { return failed_ || locks_.failed(); }
 
-  // There are no more bytes: the state, or none if these were not the image of one. To be called
-  // once.
-  std::optional<State> finish();
+  // To be run once, after the last bytes. It sets `state` if they were the image of one.
+  [[nodiscard]] base::Steps read_rest(std::optional<State>& state);
 
  private:
-  void read_head();
-  void read_drops(base::ByteReader& head);
+  base::Bytes add_to_head(base::Bytes bytes, std::size_t wanted);
+  base::Steps read_head(base::ByteReader& head);
 
   State state_;
   dlm::Table::Loader locks_;
-  base::Buffer head_;  // Until it is complete.
-  bool head_read_ = false;
+  base::Buffer head_;
+  std::optional<std::size_t> head_bytes_;  // It is known once the length has arrived.
   bool failed_ = false;
 };
 

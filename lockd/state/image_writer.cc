@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "base/mutant.h"
 #include "lockd/state/image.h"
@@ -11,70 +12,105 @@ namespace lockd {
 
 namespace {
 
-// Of all that stands behind the four bytes for it.
-void set_length(base::Buffer& out, std::size_t begin) {
-  const std::size_t length = out.size() - begin;
-  for (std::size_t i = 0; i < sizeof(std::uint32_t); ++i) {
-    out[begin - sizeof(std::uint32_t) + i] = static_cast<std::byte>(length >> (8 * i) & 0xff);
+// The head is kept in pieces of about this size, because growing one buffer would copy all of it.
+constexpr std::size_t kHeadPieceBytes = std::size_t{64} * 1024;
+
+class HeadPieces {
+ public:
+  explicit HeadPieces(std::deque<base::Buffer>& pieces) : pieces_(pieces) {}
+
+  base::ByteWriter& out() { return out_; }
+
+  // Runs steps that write to out().
+  base::Steps collect(base::Steps steps) {
+    for (const std::size_t records : steps) {
+      if (open_.size() >= kHeadPieceBytes) cut();
+      co_yield records;
+    }
   }
+
+  // The same behind four bytes, which give the length of what the steps write.
+  base::Steps collect_with_length(base::Steps steps) {
+    cut();
+    base::Buffer& length = pieces_.emplace_back();
+    const std::size_t begin = bytes_;
+    co_yield base::elements_of(collect(std::move(steps)));
+    cut();
+    base::ByteWriter(length).u32(static_cast<std::uint32_t>(bytes_ - begin));
+    bytes_ += length.size();
+  }
+
+ private:
+  void cut() {
+    bytes_ += open_.size();
+    if (!open_.empty()) pieces_.push_back(std::exchange(open_, {}));
+  }
+
+  std::deque<base::Buffer>& pieces_;
+  base::Buffer open_;
+  base::ByteWriter out_{open_};
+  std::size_t bytes_ = 0;  // Of the finished pieces.
+};
+
+base::Steps write_parts(const State& state, const PendingDrops& drops, HeadPieces& head) {
+  base::ByteWriter& out = head.out();
+  write_lease(out, state.cold_lease());
+  const std::optional<RingId> cold =
+      MUTANT("state_cold_flag_not_replicated") ? std::nullopt : state.cold();
+  out.u8(cold ? 1 : 0);
+  if (cold) out.ring(*cold);
+  const SessionTable& sessions = state.session_table();
+  co_yield base::elements_of(sessions.write_image(out));
+  co_yield base::elements_of(state.lockspaces().write_image(out));
+  co_yield base::elements_of(head.collect_with_length(state.barriers().write_image(out)));
+  write_membership(out, *state.membership());
+  out.u32(static_cast<std::uint32_t>(drops.size()));
+  for (const auto& [session, lockspace] : drops) {
+    out.u64(base::value(session));
+    out.bytes16(base::bytes_of(lockspace));
+    co_yield 1;
+  }
+  co_yield base::elements_of(state.minimum_holds().write_image(out));
+  co_yield base::elements_of(state.stored_results().write_image(out));
+  state.boots().serialize(out);
+  out.u8(1);  // The number of lease terms.
+  state.lease_terms()->serialize(out);
+  co_yield base::elements_of(sessions.write_lease_states(out));
+  co_yield base::elements_of(state.http_sessions().write_image(out));
+  co_yield base::elements_of(state.failures().write_image(out));
+  state.machines().serialize(out);
+  co_yield base::elements_of(sessions.write_hosts(out));
+  co_yield base::elements_of(state.group_copies().write_image(out));
 }
 
 }  // namespace
 
-State::Writer::Writer(State& state) : frozen_(state.locks_.freeze()), locks_(frozen_) {
-  state.write_head(head_);
-}
+State::Writer::Writer(State& state) : frozen_(state.locks_.freeze()), locks_(frozen_) {}
 
 bool State::Writer::write_some(base::ByteWriter& out, std::size_t about_bytes) {
-  const std::size_t size = std::min(about_bytes, head_.size() - head_written_);
-  if (size > 0) {
-    out.bytes(base::Bytes(head_).subspan(head_written_, size));
-    head_written_ += size;
-    return true;
+  if (head_.empty()) return locks_.write_some(out, about_bytes);
+  const base::Bytes rest = base::Bytes(head_.front()).subspan(head_written_);
+  out.bytes(rest.first(std::min(about_bytes, rest.size())));
+  head_written_ += about_bytes;
+  if (about_bytes >= rest.size()) {
+    head_.pop_front();
+    head_written_ = 0;
   }
-  return locks_.write_some(out, about_bytes);
+  return true;
 }
 
 // All but the locks, behind its length.
-void State::write_head(base::Buffer& out) const {
-  base::ByteWriter writer(out);
-  writer.u8(image::kVersion);
-  writer.u32(0);
-  const std::size_t begin = out.size();
-  write_lease(writer, cold_lease_);
-  const std::optional<RingId> cold =
-      MUTANT("state_cold_flag_not_replicated") ? std::nullopt : cold_;
-  writer.u8(cold ? 1 : 0);
-  if (cold) writer.ring(*cold);
-  sessions_.serialize(writer);
-  lockspaces_.serialize(writer);
-  writer.u32(0);
-  const std::size_t barriers_begin = out.size();
-  barriers_.serialize(writer);
-  set_length(out, barriers_begin);
-  write_membership(writer, membership_);
-  writer.u32(static_cast<std::uint32_t>(drops_.size()));
-  for (const auto& [session, lockspace] : drops_) {
-    writer.u64(base::value(session));
-    writer.bytes16(base::bytes_of(lockspace));
-  }
-  holds_.serialize(writer);
-  results_.serialize(writer);
-  boots_.serialize(writer);
-  writer.u8(1);  // The number of lease terms.
-  terms_.serialize(writer);
-  sessions_.serialize_lease_states(writer);
-  http_.serialize(writer);
-  failures_.serialize(writer);
-  machines_.serialize(writer);
-  sessions_.serialize_hosts(writer);
-  copies_.serialize(writer);
-  set_length(out, begin);
+base::Steps State::write_head(std::deque<base::Buffer>& pieces) const {
+  HeadPieces head(pieces);
+  head.out().u8(image::kVersion);
+  co_yield base::elements_of(head.collect_with_length(write_parts(*this, drops_, head)));
 }
 
 void State::serialize(base::Buffer& out) const {
-  write_head(out);
+  std::deque<base::Buffer> head;
+  base::finish(write_head(head));
   base::ByteWriter writer(out);
+  for (const base::Buffer& piece : head) writer.bytes(piece);
   locks_.serialize(writer);
 }
 

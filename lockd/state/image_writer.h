@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <deque>
 
 #include "base/bytes.h"
 #include "dlm/image_writer.h"
@@ -12,19 +13,20 @@ namespace lockd {
 
 class State::Writer {
  public:
-  // Sessions, lockspaces and barriers are written here and now, which takes a step as long as there
-  // are of them (performance.md, "The longest step"). The locks are frozen, which one writer
-  // at a time can do: CHECK. The state is not needed any more.
+  // Freezes the locks, which one writer at a time can do: CHECK.
   explicit Writer(State& state);
   Writer(const Writer&) = delete;
   Writer& operator=(const Writer&) = delete;
+
+  // Writes everything else, and must be run before write_some(). The state may go on afterwards.
+  [[nodiscard]] base::Steps write_head(const State& state) { return state.write_head(head_); }
 
   // Appends the next bytes, about so many (dlm/image_writer.h). True while there are more.
   bool write_some(base::ByteWriter& out, std::size_t about_bytes);
 
  private:
-  base::Buffer head_;
-  std::size_t head_written_ = 0;
+  std::deque<base::Buffer> head_;
+  std::size_t head_written_ = 0;  // Of the first piece.
   const dlm::Table frozen_;
   dlm::Table::Writer locks_;
 };

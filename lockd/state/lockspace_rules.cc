@@ -119,13 +119,14 @@ std::uint64_t LockspaceRules::generation_of(const std::string& name) const {
 void LockspaceRules::tell_lockspace(const std::string& name, Effects& effects) {
   const Lockspace* lockspace = lockspaces_.find(name);
   if (!lockspace) return;
-  work_.others += lockspace->users.size();
-  for (const SessionId id : lockspace->users) {
-    const Session& session = *state_.find(id);
-    if (session.attached()) {
-      effects.push_back(LockspaceChanged{session.at, id, session.generation, name});
-    }
-  }
+  for (const SessionId id : lockspace->users) tell_user(id, name, effects);
+}
+
+void LockspaceRules::tell_user(SessionId id, const std::string& name, Effects& effects) {
+  ++work_.others;
+  const Session& session = *state_.find(id);
+  if (session.attached())
+    effects.push_back(LockspaceChanged{session.at, id, session.generation, name});
 }
 
 void LockspaceRules::tell_members(const std::string& name, Effects& effects) {
@@ -133,18 +134,25 @@ void LockspaceRules::tell_members(const std::string& name, Effects& effects) {
   barrier_rules_.change_members(name, {}, effects);
 }
 
-void LockspaceRules::depart(const std::vector<Processor>& failed, Effects& effects) {
+base::Steps LockspaceRules::depart(const std::vector<Processor>& failed, Effects& effects) {
   std::set<std::string> changed;
   for (const Processor& processor : failed) {
     const auto names = lockspaces_.depart(processor);
     changed.insert(names.begin(), names.end());
-    keep_earlier_lives(processor);
+    co_yield base::elements_of(keep_earlier_lives(processor));
   }
   for (const std::string& name : changed) {
-    tell_lockspace(name, effects);
+    for (const SessionId id : lockspaces_.find(name)->users) {
+      tell_user(id, name, effects);
+      co_yield 1;
+    }
     barrier_rules_.change_members(name, failed, effects);
+    co_yield 1;
   }
-  for (const SessionId id : state_.session_table().dead()) note_dead(*state_.find(id));
+  for (const SessionId id : state_.session_table().dead()) {
+    note_dead(*state_.find(id));
+    co_yield 1;
+  }
   recover_members(effects);
 }
 
@@ -163,30 +171,27 @@ void LockspaceRules::note_dead(const Session& session) {
 
 // What sessions of earlier lives of the node have left in its lockspaces
 // is this one's, unless another one that is gone is waited for because of them.
-void LockspaceRules::keep_earlier_lives(const Processor& gone) {
+base::Steps LockspaceRules::keep_earlier_lives(const Processor& gone) {
   const std::vector<std::string> names = lockspaces_.gone_from(gone);
-  if (names.empty() || MUTANT("lockspace_earlier_lives_forgotten")) return;
-  for (const std::set<SessionId>* left :
-       {&state_.session_table().orphans(), &state_.session_table().dead()}) {
-    for (const SessionId id : *left) {
-      ++work_.others;
-      const Session& session = *state_.find(id);
-      const Processor& at = session.at;
-      if (at.node != gone.node || at == gone || !session.has_daemon()) continue;
-      std::set<std::string> locked;
-      for (const std::string& name : names) {
-        if (state_.locks().holds_in(id, base::bytes_of(name))) locked.insert(name);
-      }
-      std::vector<Processor> others = lockspaces_.kept_by(id);
-      others.push_back(at);
-      // A session that has moved here may have taken locks since, which the other node never had.
-      if (!MUTANT("moved_session_keeps_no_slot"))
-        std::erase_if(others, [&](const Processor& other) { return other.node != gone.node; });
-      for (const Processor& other : others) {
-        for (const std::string& name : lockspaces_.gone_from(other)) locked.erase(name);
-      }
-      if (!locked.empty()) lockspaces_.keep(gone, id);
+  if (names.empty() || MUTANT("lockspace_earlier_lives_forgotten")) co_return;
+  for (const SessionId id : state_.session_table().served_at(gone.node)) {
+    ++work_.others;
+    co_yield 1;
+    const Session& session = *state_.find(id);
+    if (session.at == gone || !session.has_lost_client()) continue;
+    std::set<std::string> locked;
+    for (const std::string& name : names) {
+      if (state_.locks().holds_in(id, base::bytes_of(name))) locked.insert(name);
     }
+    std::vector<Processor> others = lockspaces_.kept_by(id);
+    others.push_back(session.at);
+    // A session that has moved here may have taken locks since, which the other node never had.
+    if (!MUTANT("moved_session_keeps_no_slot"))
+      std::erase_if(others, [&](const Processor& other) { return other.node != gone.node; });
+    for (const Processor& other : others) {
+      for (const std::string& name : lockspaces_.gone_from(other)) locked.erase(name);
+    }
+    if (!locked.empty()) lockspaces_.keep(gone, id);
   }
 }
 

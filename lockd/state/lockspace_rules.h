@@ -28,7 +28,7 @@ class LockspaceRules : private StateContext {
   void on(const Step& step, const SetPermissions& change);
 
   // These daemons have departed at an ACTIVATE.
-  void depart(const std::vector<Processor>& failed, Effects& effects);
+  [[nodiscard]] base::Steps depart(const std::vector<Processor>& failed, Effects& effects);
 
   // The session has been resumed. Until then, the daemon `before` served it.
   void note_resume(SessionId id, const Processor& before, Effects& effects);
@@ -47,7 +47,8 @@ class LockspaceRules : private StateContext {
   Status leave(const Step& step, const Session& session, const LeaveLockspace& wanted);
   std::uint64_t generation_of(const std::string& name) const;
   void tell_lockspace(const std::string& name, Effects& effects);
-  void keep_earlier_lives(const Processor& gone);
+  void tell_user(SessionId id, const std::string& name, Effects& effects);
+  base::Steps keep_earlier_lives(const Processor& gone);
   bool is_waited_for(const Processor& gone);
   bool has_long_lease_in(const Processor& gone, const std::string& name) const;
   std::optional<RingId> ring_of_later_orphans() const;

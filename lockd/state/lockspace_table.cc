@@ -299,7 +299,7 @@ std::vector<Processor> LockspaceTable::kept_by(SessionId session) const {
   return kept;
 }
 
-void LockspaceTable::serialize(base::ByteWriter& out) const {
+base::Steps LockspaceTable::write_image(base::ByteWriter& out) const {
   out.u32(static_cast<std::uint32_t>(lockspaces_.size()));
   for (const auto& [name, lockspace] : lockspaces_) {
     out.bytes16(base::bytes_of(name));
@@ -310,18 +310,22 @@ void LockspaceTable::serialize(base::ByteWriter& out) const {
     put_members(out, lockspace.members);
     put_members(out, lockspace.gone);
     out.u32(static_cast<std::uint32_t>(lockspace.users.size()));
-    for (const SessionId user : lockspace.users) out.u64(base::value(user));
+    for (const SessionId user : lockspace.users) {
+      out.u64(base::value(user));
+      co_yield 1;
+    }
+    co_yield 1;
   }
   out.u32(static_cast<std::uint32_t>(keepers_.size()));
   for (const auto& [gone, session] : keepers_) {
     out.processor(gone);
     out.u64(base::value(session));
+    co_yield 1;
   }
 }
 
-LockspaceTable LockspaceTable::deserialize(base::ByteReader& in, const LockspaceLimits& limits) {
-  LockspaceTable table(limits);
-  const std::uint32_t count = in.count32(static_cast<std::uint32_t>(limits.lockspaces));
+base::Steps LockspaceTable::read_image(base::ByteReader& in) {
+  const std::uint32_t count = in.count32(static_cast<std::uint32_t>(limits_.lockspaces));
   for (std::uint32_t i = 0; i < count && !in.failed(); ++i) {
     const std::string name =
         base::text_of(in.bytes(in.count16(static_cast<std::uint32_t>(dlm::kMaxLockspaceName))));
@@ -332,28 +336,29 @@ LockspaceTable LockspaceTable::deserialize(base::ByteReader& in, const Lockspace
     lockspace.generation = in.u64();
     lockspace.members = members_of(in);
     lockspace.gone = members_of(in);
-    const bool in_order = table.lockspaces_.empty() || table.lockspaces_.rbegin()->first < name;
+    const bool in_order = lockspaces_.empty() || lockspaces_.rbegin()->first < name;
     if (name.empty() || !in_order || (lockspace.members.empty() && lockspace.gone.empty())) {
       in.fail();
     }
-    for (std::uint32_t users = in.u32(); users > 0 && !in.failed(); --users) {
-      const SessionId user{in.u64()};
-      lockspace.users.insert(user);
-      table.used_by_.emplace(user, name);
-    }
     if (in.failed()) break;
-    for (const LockspaceMember& member : lockspace.gone) {
-      table.gone_from_[member.processor].insert(name);
+    for (const LockspaceMember& member : lockspace.gone) gone_from_[member.processor].insert(name);
+    digest_ += digest_of_lockspace(name, lockspace);
+    std::set<SessionId>& users =
+        lockspaces_.emplace(name, std::move(lockspace)).first->second.users;
+    for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
+      const SessionId user{in.u64()};
+      users.insert(users.end(), user);
+      if (used_by_.emplace(user, name).second) digest_ += digest_of_user(name, user);
+      co_yield 1;
     }
-    table.digest_ += table.whole_digest_of(name, lockspace);
-    table.lockspaces_.emplace(name, std::move(lockspace));
+    co_yield 1;
   }
   for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
     const Processor gone = in.processor();
-    if (table.gone_from_.count(gone) == 0) in.fail();
-    table.keep(gone, SessionId{in.u64()});
+    if (gone_from_.count(gone) == 0) in.fail();
+    keep(gone, SessionId{in.u64()});
+    co_yield 1;
   }
-  return table;
 }
 
 }  // namespace lockd

@@ -15,6 +15,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "base/steps.h"
 
 namespace lockd {
 
@@ -114,8 +115,9 @@ class LockspaceTable {
   // The number of users that changes have visited so far.
   std::uint64_t work() const { return work_; }
 
-  void serialize(base::ByteWriter& out) const;
-  static LockspaceTable deserialize(base::ByteReader& in, const LockspaceLimits& limits);
+  // read_image() needs an empty table, and marks the reader as failed if the bytes are invalid.
+  [[nodiscard]] base::Steps write_image(base::ByteWriter& out) const;
+  [[nodiscard]] base::Steps read_image(base::ByteReader& in);
 
  private:
   template <typename Change>

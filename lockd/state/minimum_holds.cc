@@ -43,7 +43,7 @@ std::size_t MinimumHolds::count_of(base::NodeId node, std::uint32_t uid) const {
   return found == counts_by_user_.end() ? 0 : found->second;
 }
 
-void MinimumHolds::serialize(base::ByteWriter& out) const {
+base::Steps MinimumHolds::write_image(base::ByteWriter& out) const {
   out.u32(static_cast<std::uint32_t>(holds_.size()));
   for (const auto& [id, hold] : holds_) {
     out.u64(base::value(id));
@@ -51,22 +51,22 @@ void MinimumHolds::serialize(base::ByteWriter& out) const {
     out.u32(hold.uid);
     out.u32(hold.pid);
     out.u32(hold.milliseconds_left);
+    co_yield 1;
   }
 }
 
-MinimumHolds MinimumHolds::deserialize(base::ByteReader& in) {
-  MinimumHolds holds;
+base::Steps MinimumHolds::read_image(base::ByteReader& in) {
   const std::uint32_t count = in.u32();
   if (count > kHoldsMax) in.fail();
   base::SessionId previous{0};
-  while (holds.holds_.size() < count && !in.failed()) {
+  while (holds_.size() < count && !in.failed()) {
     const base::SessionId id{in.u64()};
     const MinimumHold hold{base::NodeId{in.u32()}, in.u32(), in.u32(), in.u32()};
     const liblock::operations::KeepLock request{{}, hold.milliseconds_left};
     if (id <= std::exchange(previous, id) || !request.has_valid_time()) in.fail();
-    if (!in.failed()) holds.add(id, hold);
+    if (!in.failed()) add(id, hold);
+    co_yield 1;
   }
-  return holds;
 }
 
 }  // namespace lockd

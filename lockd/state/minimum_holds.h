@@ -16,6 +16,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "base/steps.h"
 
 namespace lockd {
 
@@ -45,10 +46,10 @@ class MinimumHolds {
   std::size_t count_of(base::NodeId node, std::uint32_t uid) const;
 
   std::uint64_t digest() const { return digest_; }
-  void serialize(base::ByteWriter& out) const;
 
-  // Marks the reader as failed if the bytes are invalid.
-  static MinimumHolds deserialize(base::ByteReader& in);
+  // read_image() needs an empty table, and marks the reader as failed if the bytes are invalid.
+  [[nodiscard]] base::Steps write_image(base::ByteWriter& out) const;
+  [[nodiscard]] base::Steps read_image(base::ByteReader& in);
 
  private:
   std::map<base::SessionId, MinimumHold> holds_;

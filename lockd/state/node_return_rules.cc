@@ -8,13 +8,14 @@
 
 namespace lockd {
 
-void NodeReturnRules::await_return(const Departure& departure, Effects& effects) {
+base::Steps NodeReturnRules::await_return(const Departure& departure, Effects& effects) {
   const Processor& daemon = departure.processor;
   boots_.depart(daemon.node);
   std::vector<SessionId> closed;
   for (const std::set<SessionId>* ended : {&sessions_.bequeathed(), &sessions_.dead()}) {
     for (const SessionId id : *ended) {
       ++work_.others;
+      co_yield 1;
       const Session& session = *sessions_.find(id);
       if (!session.has_daemon()) continue;  // It belongs to no node [safety rule 95].
       if (session.at.node == daemon.node && session.leaves_orphans()) closed.push_back(id);
@@ -23,6 +24,7 @@ void NodeReturnRules::await_return(const Departure& departure, Effects& effects)
   for (const SessionId id : closed) {
     sessions_.move_closed(id, daemon, AwaitsNode{departure.ring});
     effects.emplace_back(BecameOrphan{daemon, *sessions_.find(id)->mark()});
+    co_yield 1;
   }
 
   // A failed member keeps its slot while any of its sessions remains. The daemon's own session
@@ -46,11 +48,11 @@ void NodeReturnRules::on(const Step& /*step*/, const NodeStopped& stopped) {
 }
 
 void NodeReturnRules::return_orphans(const Step& step) {
-  const std::vector<SessionId> waiting(sessions_.orphans().begin(), sessions_.orphans().end());
+  const std::vector<SessionId> waiting(std::from_range, sessions_.awaiting_node());
   for (const SessionId id : waiting) {
     ++work_.others;
     const Session& session = *sessions_.find(id);
-    if (!session.awaits_node() || boots_.successor_of(session.at) != step.origin) continue;
+    if (boots_.successor_of(session.at) != step.origin) continue;
     // The departure may have interrupted the closing of the session, which PURGE then finishes.
     const std::size_t orphans = state_.locks().orphans_of(id);
     const bool finished = orphans > 0 && orphans == state_.locks().count_of(id);
@@ -64,17 +66,14 @@ void NodeReturnRules::return_orphans(const Step& step) {
 // A node that is back in its old slot has nothing to recover. So if its programs held locks in the
 // lockspace, it has to wait until one of them resumes, or until their locks are freed.
 void NodeReturnRules::return_lockspaces(const Step& step) {
-  std::vector<SessionId> unresumed;
-  for (const std::set<SessionId>* left : {&sessions_.orphans(), &sessions_.dead()}) {
-    for (const SessionId id : *left) {
-      ++work_.others;
-      const Session& session = *sessions_.find(id);
-      if (session.kind() != SessionKind::program) continue;
-      if (session.at.node == step.origin.node) unresumed.push_back(id);
-    }
-  }
   for (const Processor& gone : lockspaces_.gone()) {
     if (boots_.successor_of(gone) != step.origin) continue;
+    std::vector<SessionId> unresumed = sessions_.served_at(step.origin.node);
+    work_.others += unresumed.size();
+    std::erase_if(unresumed, [&](SessionId id) {
+      const Session& session = *sessions_.find(id);
+      return session.kind() != SessionKind::program || !session.has_lost_client();
+    });
     for (const std::string& name : lockspaces_.gone_from(gone)) {
       work_.others += unresumed.size();
       const auto holds = [&](SessionId id) {

@@ -26,7 +26,7 @@ class NodeReturnRules : private StateContext {
   void on(const Step& step, const NodeStopped& stopped);
 
   // Makes what the departed daemon held without a client wait for its successor.
-  void await_return(const Departure& departure, Effects& effects);
+  [[nodiscard]] base::Steps await_return(const Departure& departure, Effects& effects);
 
   // How the locks of a session end when its wait is over.
   dlm::Ending ending_at_expiry(const Session& session) const;

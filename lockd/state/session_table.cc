@@ -287,18 +287,16 @@ const Session* SessionTable::find_opened(const Processor& by, OpenNumber number)
 }
 
 std::vector<SessionId> SessionTable::served_by(const Processor& at) const {
+  const std::set<SessionId>& ids = sessions_at(by_daemon_, at);
+  return {ids.begin(), ids.end()};
+}
+
+std::vector<SessionId> SessionTable::served_at(base::NodeId node) const {
   std::vector<SessionId> found;
-  const auto add = [&](const std::set<SessionId>& ids) {
-    for (const SessionId id : ids) {
-      if (sessions_.at(id).at == at) found.push_back(id);
-    }
-  };
-  add(houses_);
-  for (auto user = per_user_.lower_bound({at.node, 0});
-       user != per_user_.end() && user->first.first == at.node; ++user) {
-    add(user->second);
+  for (auto daemon = by_daemon_.lower_bound({node, base::Incarnation{0}});
+       daemon != by_daemon_.end() && daemon->first.node == node; ++daemon) {
+    found.insert(found.end(), daemon->second.begin(), daemon->second.end());
   }
-  std::sort(found.begin(), found.end());
   return found;
 }
 
@@ -451,6 +449,11 @@ void SessionTable::set_host(SessionId id, const Host& host) {
   assign_field(session, session.host, host, digest_);
 }
 
+void SessionTable::set_program(SessionId id, const std::string& program) {
+  Session& session = sessions_.at(id);
+  assign_field(session, session.program, program, digest_);
+}
+
 void SessionTable::remove(SessionId id) {
   auto at = sessions_.find(id);
   CHECK(at != sessions_.end() && at->second.dead());
@@ -488,55 +491,61 @@ void SessionTable::remember(SessionId id, const Reply& reply) {
   digest_ += reply_digest(id, reply);
 }
 
-void SessionTable::serialize(base::ByteWriter& out) const {
+base::Steps SessionTable::write_image(base::ByteWriter& out) const {
   out.u32(static_cast<std::uint32_t>(daemons_.size()));
   for (const auto& [node, daemon] : daemons_) {
     out.processor({node, daemon.incarnation});
     out.u64(base::value(daemon.highest));
   }
   out.u32(static_cast<std::uint32_t>(sessions_.size()));
-  for (const auto& [id, session] : sessions_) put_session(out, session);
+  for (const auto& [id, session] : sessions_) {
+    put_session(out, session);
+    co_yield 1 + session.replies.size();
+  }
 }
 
-SessionTable SessionTable::deserialize(base::ByteReader& in, const SessionLimits& limits) {
-  SessionTable table(limits);
-  std::uint32_t daemons = in.count32(static_cast<std::uint32_t>(limits.daemons_max));
+base::Steps SessionTable::read_image(base::ByteReader& in) {
+  std::uint32_t daemons = in.count32(static_cast<std::uint32_t>(limits_.daemons_max));
   for (std::uint32_t i = 0; i < daemons && !in.failed(); ++i) {
     Processor daemon = in.processor();
-    if (!table.daemons_.empty() && table.daemons_.rbegin()->first >= daemon.node) in.fail();
-    table.count_open(daemon, OpenNumber{in.u64()});
+    if (!daemons_.empty() && daemons_.rbegin()->first >= daemon.node) in.fail();
+    count_open(daemon, OpenNumber{in.u64()});
   }
   std::uint32_t sessions = in.u32();  // Only the size of the table limits the failures.
   for (std::uint32_t i = 0; i < sessions && !in.failed(); ++i) {
-    Session session = read_session(in, limits);
-    SessionId last = table.sessions_.empty() ? SessionId{0} : table.sessions_.rbegin()->first;
+    Session session = read_session(in, limits_);
+    const std::size_t replies = session.replies.size();
+    SessionId last = sessions_.empty() ? SessionId{0} : sessions_.rbegin()->first;
     if (in.failed() || session.id <= last) {
       in.fail();
     } else {
-      table.add(std::move(session));
+      add(std::move(session));
     }
+    co_yield 1 + replies;
   }
-  if (table.of_clients() > limits.sessions_max || table.houses_.size() > kHousesMax) in.fail();
-  return table;
+  if (of_clients() > limits_.sessions_max || houses_.size() > kHousesMax) in.fail();
 }
 
-void SessionTable::serialize_lease_states(base::ByteWriter& out) const {
+base::Steps SessionTable::write_lease_states(base::ByteWriter& out) const {
   for (const auto& [id, session] : sessions_) {
     const LeaseState& lease_state = session.lease_state;
     write_lease(out, lease_state.length);
     out.u8(lease_state.chosen ? 1 : 0);
     out.u8(lease_state.revoked ? 1 : 0);
-    if (!lease_state.revoked) continue;
-    out.node(lease_state.revoked->node);
-    out.u32(lease_state.revoked->uid);
+    if (lease_state.revoked) {
+      out.node(lease_state.revoked->node);
+      out.u32(lease_state.revoked->uid);
+    }
+    co_yield 1;
   }
 }
 
-void SessionTable::deserialize_lease_states(base::ByteReader& in) {
+base::Steps SessionTable::read_lease_states(base::ByteReader& in) {
   for (auto& [id, session] : sessions_) {
+    co_yield 1;
     LeaseState lease_state{read_lease(in), in.count8(1) == 1};
     if (in.count8(1) == 1) lease_state.revoked = Revocation{in.node(), in.u32()};
-    if (in.failed()) return;
+    if (in.failed()) co_return;
     if (lease_state.chosen || lease_state.revoked) {
       set_lease_state(id, lease_state);
       continue;
@@ -549,16 +558,20 @@ void SessionTable::deserialize_lease_states(base::ByteReader& in) {
   }
 }
 
-void SessionTable::serialize_hosts(base::ByteWriter& out) const {
+base::Steps SessionTable::write_hosts(base::ByteWriter& out) const {
   for (const auto& [id, session] : sessions_) {
     out.u64(session.host.machine);
     out.u64(session.host.boot);
     out.u8(session.host.is_remote ? 1 : 0);
+    co_yield 1;
   }
 }
 
-void SessionTable::deserialize_hosts(base::ByteReader& in) {
-  for (const auto& [id, session] : sessions_) set_host(id, {in.u64(), in.u64(), in.count8(1) == 1});
+base::Steps SessionTable::read_hosts(base::ByteReader& in) {
+  for (const auto& [id, session] : sessions_) {
+    set_host(id, {in.u64(), in.u64(), in.count8(1) == 1});
+    co_yield 1;
+  }
 }
 
 template <typename Change>
@@ -593,6 +606,8 @@ void SessionTable::enter(Session& session) {
     dead_per_user_[{session.at.node, session.uid}].insert(session.id);
   }
   if (session.bequeathed()) bequeathed_.insert(session.id);
+  if (session.awaits_node()) awaiting_node_.insert(session.id);
+  if (session.has_daemon()) by_daemon_[session.at].insert(session.id);
   ++counts_by_lease_[session.lease_state.length];
   if (!session.has_lost_client()) return;
   if (session.lease_state.chosen) {
@@ -622,6 +637,12 @@ void SessionTable::withdraw(const Session& session) {
       --failures_;
       break;
   }
+  if (session.has_daemon()) {
+    const auto daemon = by_daemon_.find(session.at);
+    daemon->second.erase(session.id);
+    if (daemon->second.empty()) by_daemon_.erase(daemon);
+  }
+  awaiting_node_.erase(session.id);
   bequeathed_.erase(session.id);
   absent_.erase(session.id);
   if (session.dead()) erase_from(dead_per_user_);

@@ -17,6 +17,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "base/steps.h"
 #include "base/time.h"
 #include "dlm/mode.h"
 #include "dlm/table.h"
@@ -295,9 +296,13 @@ class SessionTable {
   const ByUser& dead_per_user() const { return dead_per_user_; }
   const ByUser& failures_per_user() const { return failures_per_user_; }
   const std::set<SessionId>& bequeathed() const { return bequeathed_; }
+  const std::set<SessionId>& awaiting_node() const { return awaiting_node_; }
 
   // The sessions that this daemon serves or served last, sorted.
   std::vector<SessionId> served_by(const Processor& at) const;
+
+  // The same for all daemons of a node, sorted by daemon.
+  std::vector<SessionId> served_at(base::NodeId node) const;
 
   // The house that this daemon has; none if it is an orphan, or ended.
   std::optional<SessionId> house_of(const Processor& daemon) const;
@@ -345,6 +350,7 @@ class SessionTable {
   // The session may be dead.
   void set_lease_state(SessionId id, const LeaseState& lease_state);
   void set_host(SessionId id, const Host& host);
+  void set_program(SessionId id, const std::string& program);
 
   // Raises the acknowledged mark and forgets the replies up to it.
   void acknowledge(SessionId id, RequestId up_to);
@@ -355,17 +361,16 @@ class SessionTable {
   // Equal tables have equal digests, by whatever way they came about.
   std::uint64_t digest() const { return digest_; }
 
-  void serialize(base::ByteWriter& out) const;
-
-  // Reads what serialize() wrote; fails `in` if it is none, or over the limits, or contradicts
-  // itself.
-  static SessionTable deserialize(base::ByteReader& in, const SessionLimits& limits);
+  // read_image() needs an empty table, and marks the reader as failed if the bytes are invalid,
+  // exceed the limits or contradict each other.
+  [[nodiscard]] base::Steps write_image(base::ByteWriter& out) const;
+  [[nodiscard]] base::Steps read_image(base::ByteReader& in);
 
   // The lease states and the hosts are separate parts of the image.
-  void serialize_lease_states(base::ByteWriter& out) const;
-  void deserialize_lease_states(base::ByteReader& in);
-  void serialize_hosts(base::ByteWriter& out) const;
-  void deserialize_hosts(base::ByteReader& in);
+  [[nodiscard]] base::Steps write_lease_states(base::ByteWriter& out) const;
+  [[nodiscard]] base::Steps read_lease_states(base::ByteReader& in);
+  [[nodiscard]] base::Steps write_hosts(base::ByteWriter& out) const;
+  [[nodiscard]] base::Steps read_hosts(base::ByteReader& in);
 
  private:
   struct Daemon {
@@ -391,7 +396,9 @@ class SessionTable {
   std::set<SessionId> dead_;
   std::set<SessionId> absent_;
   std::set<SessionId> bequeathed_;
+  std::set<SessionId> awaiting_node_;
   std::set<SessionId> houses_;
+  std::map<Processor, std::set<SessionId>> by_daemon_;  // Without the sessions that have none.
   std::set<std::tuple<Processor, OpenNumber, SessionId>> opened_;
   ByUser per_user_;
   ByUser failures_per_user_;

@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/fixed_phrases.h"
 #include "base/mutant.h"
+#include "base/session_text.h"
 #include "dlm/slots.h"
 #include "lockd/state/members_only.h"
 #include "lockd/state/rules.h"
@@ -21,13 +23,6 @@ bool hits(const Mark& mark, const Session& session) {
     return session.orphaned() && session.mark()->ring == mark.ring;
   }
   return session.mark() == mark;
-}
-
-// Those for whom this processor speaks, or would.
-std::vector<SessionId> left_at(const SessionTable& sessions, const Processor& at) {
-  std::vector<SessionId> found = sessions.served_by(at);
-  std::erase_if(found, [&](SessionId id) { return sessions.orphans().count(id) != 0; });
-  return found;
 }
 
 // The users with dead sessions get equal parts of a PURGE, and so do the sessions of each user.
@@ -145,41 +140,60 @@ void State::set_watched(bool watched) {
   sessions_gone_.clear();
 }
 
-void State::apply_departures(const RingId& ring, std::span<const Departure> departures,
-                             Effects& effects, std::span<const base::NodeId> absent) {
+base::Steps State::apply_departures(RingId ring, std::span<const Departure> departures,
+                                    Effects& effects, std::span<const base::NodeId> absent) {
   if (MUTANT("state_cold_flag_not_replicated")) cold_.reset();
   begin_step();
   ring_ = ring;
   barriers_.set_ring(ring);
-  if (MUTANT("departures_forgotten")) return end_step();
+  if (MUTANT("departures_forgotten")) departures = {};
+  // Growing would move all effects in one step.
+  if (!departures.empty()) effects.reserve(effects.size() + 2 * sessions_.sessions().size());
+  for (const std::size_t records : depart(departures, effects, absent)) {
+    // The work of queries between two steps does not count.
+    const CommandWork own = work_;
+    const dlm::Work locks_before = locks_.work();
+    const std::uint64_t barriers_before = barriers_.work();
+    co_yield records;
+    work_ = own;
+    work_.locks = locks_.work() - (locks_before - own.locks);
+    work_.others -= barriers_.work() - barriers_before;
+  }
+  end_step();
+}
+
+base::Steps State::depart(std::span<const Departure> departures, Effects& effects,
+                          std::span<const base::NodeId> absent) {
+  std::vector<Processor> failed;
   for (const Departure& departure : departures) {
     const bool is_absent = std::ranges::contains(absent, departure.processor.node);
-    Rules(*this).node_returns().await_return(departure, effects);
-    for (SessionId id : left_at(sessions_, departure.processor)) {
-      ++work_.others;
-      // What a dead one has not given up yet stays with nobody any more.
-      if (sessions_.find(id)->dead()) {
-        sessions_.kill_again(id, dlm::Ending::node_gone);
-        continue;
-      }
-      sessions_.orphan(id, departure.ring, is_absent);
-      const Session& session = *sessions_.find(id);
-      effects.push_back(BecameOrphan{departure.processor, *session.mark()});
-      Rules(*this).retention().note_unreported_grants(session);
-      if (session.kind() == SessionKind::cache) {
-        work_.rights += locks_.count_of(id);
-        strand_rights(id, effects);
-      }
-      if (MUTANT("state_departure_frees_at_once") ||
-          (MUTANT("right_freed_at_departure") && session.kind() == SessionKind::cache)) {
-        end_session(session, SessionEnded::Reason::expired, dlm::Ending::node_gone, effects);
-      }
+    co_yield base::elements_of(Rules(*this).node_returns().await_return(departure, effects));
+    for (const SessionId id : sessions_.served_by(departure.processor)) {
+      if (!sessions_.find(id)->orphaned()) orphan_at_departure(id, departure, is_absent, effects);
+      co_yield 1;
     }
+    failed.push_back(departure.processor);
   }
-  std::vector<Processor> failed;
-  for (const Departure& departure : departures) failed.push_back(departure.processor);
-  Rules(*this).lockspaces().depart(failed, effects);
-  end_step();
+  co_yield base::elements_of(Rules(*this).lockspaces().depart(failed, effects));
+}
+
+void State::orphan_at_departure(SessionId id, const Departure& departure, bool is_absent,
+                                Effects& effects) {
+  ++work_.others;
+  // What a dead one has not given up yet stays with nobody any more.
+  if (sessions_.find(id)->dead()) return sessions_.kill_again(id, dlm::Ending::node_gone);
+  sessions_.orphan(id, departure.ring, is_absent);
+  const Session& session = *sessions_.find(id);
+  effects.push_back(BecameOrphan{departure.processor, *session.mark()});
+  Rules(*this).retention().note_unreported_grants(session);
+  if (session.kind() == SessionKind::cache) {
+    work_.rights += locks_.count_of(id);
+    strand_rights(id, effects);
+  }
+  if (MUTANT("state_departure_frees_at_once") ||
+      (MUTANT("right_freed_at_departure") && session.kind() == SessionKind::cache)) {
+    end_session(session, SessionEnded::Reason::expired, dlm::Ending::node_gone, effects);
+  }
 }
 
 void State::start_cold(RingId ring, std::uint64_t token_base, base::Duration cold_lease) {
@@ -298,6 +312,20 @@ void State::on(const Step& step, const Close& close) {
   const Session* session = sessions_.living(close.session, close.generation);
   if (!session || session->at != step.origin) return;
   close_session(*session, close.cause, step.effects);
+}
+
+// The label makes room for the phrase, but the name of an agent stays whole.
+void State::on(const Step& step, const OnlyBackground& notice) {
+  constexpr std::string_view kPhrase = base::fixed_phrase::kOnlyBackground;
+  const Session* session = sessions_.living(notice.session, notice.generation);
+  if (!has(base::feature::background_notices) || session == nullptr || session->at != step.origin ||
+      session->program.ends_with(kPhrase))
+    return;
+  const std::string& text = session->program;
+  const std::size_t label_at = text.size() - base::label_of_session(session->uid, text).size();
+  const std::size_t end_max = std::min(label_at + kProgramBytesMax, kSessionTextBytesMax);
+  if (label_at + kPhrase.size() <= end_max)
+    sessions_.set_program(session->id, text.substr(0, end_max - kPhrase.size()).append(kPhrase));
 }
 
 void State::on(const Step& step, const Expire& expire) {
@@ -462,15 +490,6 @@ std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects)
 const Session* State::find_opened(const Processor& by, OpenNumber number) const {
   const Session* session = sessions_.find_opened(by, number);
   return session && !session->ended() ? session : nullptr;
-}
-
-std::vector<SessionId> State::attached_to(const Processor& at) const {
-  std::vector<SessionId> found = sessions_.served_by(at);
-  std::erase_if(found, [&](SessionId id) {
-    const Session& session = *sessions_.find(id);
-    return !session.attached() || session.kind() == SessionKind::cache;
-  });
-  return found;
 }
 
 std::vector<Mark> State::orphans() const {

@@ -21,6 +21,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
+#include "base/steps.h"
 #include "base/time.h"
 #include "dlm/table.h"
 #include "lockd/members/membership.h"
@@ -113,8 +114,9 @@ class State final : private StateCore {
   // At ACTIVATE, and nowhere else: the sessions attached to these processors become orphans
   // [safety rule 24]. Sessions of others stay as they are. `ring` is that of the ACTIVATE. Other
   // requests pass those of the sessions on the `absent` nodes.
-  void apply_departures(const RingId& ring, std::span<const Departure> departures, Effects& effects,
-                        std::span<const base::NodeId> absent = {});
+  [[nodiscard]] base::Steps apply_departures(RingId ring, std::span<const Departure> departures,
+                                             Effects& effects,
+                                             std::span<const base::NodeId> absent = {});
 
   // At an ACTIVATE without a donor: drops everything and starts empty and cold, the flag naming the
   // ring. Nothing is granted until COLD_END(ring) [safety rules 51, 52].
@@ -150,9 +152,6 @@ class State final : private StateCore {
 
   // The highest OPEN of this daemon that was applied, whatever its outcome; 0 if none was.
   OpenNumber highest_open(const Processor& by) const { return sessions_.highest_open(by); }
-
-  // Sorted by id.
-  std::vector<SessionId> attached_to(const Processor& at) const;
 
   // The marks of all orphans, sorted.
   std::vector<Mark> orphans() const;
@@ -332,10 +331,15 @@ class State final : private StateCore {
   void on(const Step& step, const Resume& resume);
   void on(const Step& step, const Detached& detached);
   void on(const Step& step, const Close& close);
+  void on(const Step& step, const OnlyBackground& notice);
   void on(const Step& step, const Expire& expire);
   void on(const Step& step, const ColdEnd& end);
   void on(const Step& step, const ChangeMembers& change);
 
+  base::Steps depart(std::span<const Departure> departures, Effects& effects,
+                     std::span<const base::NodeId> absent);
+  void orphan_at_departure(SessionId id, const Departure& departure, bool is_absent,
+                           Effects& effects);
   Opened open_session(const Step& step, const Open& open);
   Resumed::Outcome resume_session(const Step& step, const Resume& resume);
 
@@ -372,7 +376,7 @@ class State final : private StateCore {
 
   void set_membership(Membership membership);
 
-  void write_head(base::Buffer& out) const;
+  base::Steps write_head(std::deque<base::Buffer>& pieces) const;
 
   StateLimits limits_;
   dlm::Table locks_;

@@ -143,7 +143,7 @@ const dlm::Deadlock* StoredResults::find_deadlock(SessionId session, RequestId r
   return nullptr;
 }
 
-void StoredResults::serialize(base::ByteWriter& out) const {
+base::Steps StoredResults::write_image(base::ByteWriter& out) const {
   out.u32(static_cast<std::uint32_t>(sessions_.size()));
   for (const auto& [id, own] : sessions_) {
     out.u64(base::value(id));
@@ -152,14 +152,14 @@ void StoredResults::serialize(base::ByteWriter& out) const {
     for (const Entry& entry : own.oldest_first) {
       out.u64(base::value(entry.stored_after));
       write_reply(out, own.results.at(entry.request));
+      co_yield 1;
     }
   }
   out.u16(static_cast<std::uint16_t>(deadlocks_.size()));
   for (const dlm::Deadlock& deadlock : deadlocks_) write_deadlock(out, deadlock);
 }
 
-StoredResults StoredResults::deserialize(base::ByteReader& in, const SessionTable& sessions) {
-  StoredResults table;
+base::Steps StoredResults::read_image(base::ByteReader& in, const SessionTable& sessions) {
   SessionId last{};
   for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
     const SessionId id{in.u64()};
@@ -170,13 +170,13 @@ StoredResults StoredResults::deserialize(base::ByteReader& in, const SessionTabl
     last = id;
     for (; results > 0 && !in.failed(); --results) {
       const RequestId stored_after{in.u64()};
-      if (!table.insert(id, read_reply(in), stored_after)) in.fail();
+      if (!insert(id, read_reply(in), stored_after)) in.fail();
+      co_yield 1;
     }
-    if (!in.failed()) table.set_resumed_after(id, resumed_after);
+    if (!in.failed()) set_resumed_after(id, resumed_after);
   }
   for (std::uint32_t left = in.count16(kDeadlocksMax); left > 0 && !in.failed(); --left)
-    table.add(read_deadlock(in));
-  return table;
+    add(read_deadlock(in));
 }
 
 }  // namespace lockd

@@ -9,6 +9,7 @@
 #include <map>
 
 #include "base/bytes.h"
+#include "base/steps.h"
 #include "dlm/lock.h"
 #include "lockd/state/session_table.h"
 
@@ -46,10 +47,10 @@ class StoredResults {
   // It is 0 while nothing is stored.
   std::uint64_t digest() const { return digest_; }
 
-  void serialize(base::ByteWriter& out) const;
-
-  // Marks the reader as failed if the bytes are invalid or name a session that is not open.
-  static StoredResults deserialize(base::ByteReader& in, const SessionTable& sessions);
+  // read_image() needs an empty table, and marks the reader as failed if the bytes are invalid or
+  // name a session that is not open.
+  [[nodiscard]] base::Steps write_image(base::ByteWriter& out) const;
+  [[nodiscard]] base::Steps read_image(base::ByteReader& in, const SessionTable& sessions);
 
  private:
   struct Entry {

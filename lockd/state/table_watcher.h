@@ -16,8 +16,9 @@ class TableWatcher {
   // `command` was applied to the table, which now is `state`, and has what it has changed.
   virtual void applied(const Command& command, const State& state, const Effects& effects) = 0;
 
-  // The same of the departures of an ACTIVATE.
-  virtual void departed(const State& state, const Effects& effects) = 0;
+  // The departures of an ACTIVATE can have many effects, so these come one at a time, and first.
+  virtual void departure_caused(const State& state, const Effect& effect) = 0;
+  virtual void departed(const State& state) = 0;
 
   // The table is another one: it was loaded, or begins empty.
   virtual void replaced(const State& state) = 0;

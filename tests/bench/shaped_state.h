@@ -13,6 +13,7 @@
 #include <variant>
 #include <vector>
 
+#include "lockd/replica/config.h"
 #include "lockd/state/state.h"
 
 namespace bench {
@@ -72,9 +73,17 @@ class ShapedState {
     return effects_;
   }
 
+  void run_steps(const char* name, base::Steps steps) {
+    base::StepRunner runner;
+    runner.start(std::move(steps));
+    while (runner.is_busy())
+      observe(name, [&] { runner.run(lockd::ReplicaConfig().records_per_step); });
+  }
+
   void depart(std::uint32_t node) {
     const std::vector<lockd::Departure> departures = {{daemon(node), kRing}};
-    step("departure", [&] { state_.apply_departures(kRing, departures, effects_); });
+    effects_.clear();
+    run_steps("departure", state_.apply_departures(kRing, departures, effects_));
   }
 
   void purge() {

@@ -35,6 +35,7 @@ void close_all(ShapedState& s, const std::vector<Client>& clients) {
 void copy_image(ShapedState& s) {
   std::optional<lockd::State::Writer> writer;
   s.observe("begin image", [&] { writer.emplace(s.state()); });
+  s.run_steps("begin image", writer->write_head(s.state()));
   lockd::State::Loader loader(s.state().limits());
   for (bool more = true; more;) {
     base::Buffer piece;
@@ -43,7 +44,7 @@ void copy_image(ShapedState& s) {
     s.observe("load image", [&] { loader.add(piece); });
   }
   std::optional<lockd::State> loaded;
-  s.observe("load image", [&] { loaded = loader.finish(); });
+  s.run_steps("load image", loader.read_rest(loaded));
   CHECK(loaded && loaded->digest() == s.state().digest());
 }
 

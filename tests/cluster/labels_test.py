@@ -26,7 +26,8 @@ PYTHON = Path(sys.executable).name
     (f"sh owner.sh {SECRET}", ": sh owner.sh"),
     (f"{shlex.join(h.PYTHON)} job.py {SECRET}", f"{PYTHON} job.py"),
     (f'{shlex.join(h.PYTHON)} -c "$(cat job.py) # hunter2" {SECRET}', PYTHON)])
-def test_a_label_has_no_arguments(start_cluster, tmp_path, script, label):
+def test_a_label_has_no_arguments(start_cluster, tmp_path, monkeypatch, script, label):
+    monkeypatch.setenv("LD_LIBRARY_PATH", f"{h.BUILD}/liblock")
     cluster = start_cluster(1, kind=ScriptCluster)
     (tmp_path / "job.sh").write_text(f"#!/bin/sh\n{SHOW}\n")
     (tmp_path / "owner.sh").write_text(f"lockctl lock a >/dev/null; {SHOW}; lockctl unlock a\n")

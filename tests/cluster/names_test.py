@@ -45,7 +45,7 @@ def test_lists_name_nodes_and_agents(named: AgentSite) -> None:
     assert (holder["NODE"], holder["NODE NAME"]) == ("2", "beta")
     assert (waiter["UID"], waiter["USER"]) == ("-", "agent:db7")
     assert printed(named, 1, "ls", "backup").splitlines()[1].split()[5:7] == ["2", "beta"]
-    assert re.match(r"agent db7 pid \d+ \(sh .* of node 2 \(beta\) pid", printed(named, 1, "why", "backup"))
+    assert re.match(r"agent db7 pid \d+ \(sh\) .* of node 2 \(beta\) pid", printed(named, 1, "why", "backup"))
     for command in ("top", "deadlocks --dot", "revoke backup --dry-run"):
         assert "node 2 (beta)" in printed(named, 1, *command.split()), command
     for command in ("keys", "status --ring", "evs members"):

@@ -323,9 +323,21 @@ locks = [clients[number % 5].lock(str(number)).acquire() for number in range({co
 print(flush=True)
 input()"""
     with subprocess.Popen([*h.PYTHON, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          env={**os.environ, "LOCKD_SOCKET": cluster.socket(1)}) as holder:
+                          env={**os.environ, "LOCKD_SOCKET": cluster.socket(1), "LD_LIBRARY_PATH": f"{h.BUILD}/liblock"}) as holder:
         try:
             assert holder.stdout.readline()
             fails(cluster.lockctl(1, "may-stop", "--restart"), BUSY if refusal else 0, refusal or "")
         finally:
             holder.kill()
+
+
+@pytest.mark.parametrize("count", [2, 3, 4])
+def test_a_daemon_saves_no_table_while_all_others_stay(in_memory, start_cluster, start_job, count):
+    cluster = start_cluster(count, LONGEST)
+    job = start_job(cluster.socket(1), "a", *LONG)
+    for node in cluster.nodes:
+        cluster.stop(node)
+        assert saved_file(cluster, node).stat().st_size < 100
+        cluster.start(node)
+        h.wait_until(lambda: cluster.lockctl(node % count + 1, "may-stop", "--restart").returncode == 0, "all have the table")
+    job.finish()

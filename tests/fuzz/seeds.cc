@@ -208,6 +208,7 @@ std::vector<lockd::Command> commands() {
                     {RequestId{10},
                      {{session, generation, RequestId{2}, Token{11}, dlm::Mode::ex, {}}}}}},
            DropOrphans{request(16), kOne.node, 0, "default"},
+           lockd::OnlyBackground{SessionId{5}, kFirstGeneration},
            ClaimGroup{
                {}, {}, {}, 0, false, {kOne, 7}, 0, {{{5, 1, true}, {kOne, 7}, 7, "p", true}}},
            UpdateCopies{{}, {{{5, 1, true}, {kOne, 7}, 9}}, {{6, 9}}},
@@ -390,6 +391,7 @@ void of_requests(Seeds& seeds) {
        EndColdStart{9, {}},
        EndSessionWait{9, SessionId{3}, true},
        OldClientsQuery{9},
+       liblock::protocol::OnlyBackground{},
        LocksQuery{9, "default", "jobs", {0, 10}},
        ConfirmHold{RequestId{9}},
        LockspacesQuery{8, "a"}},

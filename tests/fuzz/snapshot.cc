@@ -41,7 +41,7 @@ void run(const std::uint8_t* data, std::size_t size) {
       state->apply(origin, *command, effects);
     } else {
       const lockd::Departure departure{origin, {}};
-      state->apply_departures(kRing, std::span(&departure, 1), effects);
+      base::finish(state->apply_departures(kRing, std::span(&departure, 1), effects));
     }
   }
   base::Buffer end;

@@ -211,7 +211,7 @@ Command CommandSource::time_out(const barrier::Table& table) {
   command.kind = Kind::time_out;
   command.generation = random_.below(table.next_generation() + 1);
   command.leaving = random_.chance(1, 2);
-  const auto open = table.open_steps();
+  const std::vector<barrier::OpenStep> open(std::from_range, table.open_steps());
   if (open.empty() || random_.chance(1, 3)) return command;
   const auto& step = open[random_.below(open.size())];
   command.generation = base::value(step.key.generation);

@@ -23,6 +23,9 @@ class Ballast {
   static constexpr std::uint64_t kScale = 32;
   static constexpr std::size_t kSessionsPerNode = 32'768 / kScale;
 
+  // Its HTTP sessions leave failures in this lockspace, once the administrator has marked it.
+  static constexpr const char* kRetaining = "ballast-retained";
+
   Ballast(std::size_t nodes, bool with_barriers, base::Random random);
 
   // Lets the programs of a running machine read, think and write once.
@@ -49,6 +52,7 @@ class Ballast {
     barriers,
     watcher,
     member,
+    repairer,
     idle
   };
 
@@ -66,6 +70,9 @@ class Ballast {
   void connect(Duration now, Program& program, Machine& machine);
   void exit(Duration now, Program& program, Machine& machine);
   bool ask(Instant now, Program& program) const;
+  void act_over_http(Duration now, Machine& machine);
+  void repair(Instant now, Program& program, const Machine& machine) const;
+  void classify(const lockd::State& state, base::SessionId id);
 
   bool with_barriers_;
   base::Random random_;
@@ -74,6 +81,8 @@ class Ballast {
   std::set<base::SessionId> sessions_;
   std::set<base::SessionId> other_sessions_;
   std::uint64_t last_connection_ = 0;
+  Duration next_http_turn_{};
+  std::uint64_t http_turns_ = 0;
   bool is_over_ = false;
 };
 

@@ -24,7 +24,6 @@ std::set<std::string> taken_by_programs(const lockd::State& table,
   if (ballast) {
     // The ballast's own locks are too many to visit after every command.
     for (const base::SessionId id : ballast->other_sessions()) add(table.find(id));
-    for (const auto& [id, session] : table.http_sessions().all()) add(table.find(id));
   } else {
     for (const auto& [id, session] : table.sessions()) add(&session);
   }
@@ -49,6 +48,7 @@ void World::begin_http() {
 void World::read_http(const lockd::Command::Body* command, const lockd::State& state,
                       const lockd::Effects& effects, Applied& applied) {
   OrderedHttp http{.taken = taken_by_programs(state, ballast_)};
+  const auto is_ballast = [&](base::SessionId id) { return ballast_ && ballast_->owns(id); };
   for (const lockd::Effect& effect : effects) {
     const auto* ended = std::get_if<lockd::SessionEnded>(&effect);
     if (ended != nullptr && ended->at.incarnation == lockd::kNoDaemon &&
@@ -59,12 +59,13 @@ void World::read_http(const lockd::Command::Body* command, const lockd::State& s
     const auto* outcome = std::get_if<lockd::HttpApplied>(&effect);
     if (outcome == nullptr) continue;
     if (applied.by == applied.sender && applied.command % 16 == 0) reached("http_command");
-    if (outcome->opened == base::SessionId{}) continue;
+    if (outcome->opened == base::SessionId{} || is_ballast(outcome->opened)) continue;
     http.opened = outcome->opened;
     houses_.erase(outcome->opened);
   }
   const auto* operate = std::get_if<lockd::OperateHttp>(command);
-  if (operate != nullptr && !state.changes().empty()) {
+  if (operate != nullptr && !is_ballast(operate->credentials.key.session) &&
+      !state.changes().empty()) {
     const HttpOperation& operation = operate->operation;
     const dlm::LockName lock{operate->credentials.key.session, operation.lock};
     const dlm::Effect& first = state.changes().front();

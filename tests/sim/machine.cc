@@ -18,6 +18,9 @@ namespace {
 using std::chrono::milliseconds;
 using Call = WorkChecker::Call;
 
+// Datagrams and requests arrive between two steps of long work.
+constexpr Duration kStepPauseMax = std::chrono::microseconds(200);
+
 // Simulated clients are slow, so the clock is too. Their cached locks can then outrun it.
 constexpr base::TokenClock kSlowTokenClock{4000};
 
@@ -104,6 +107,7 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
   if (options.chunk_bytes > 0) config.chunks_under_way = config.chunks_under_way_max = 1;
   // Sometimes each search for a deadlock is too long for one command.
   if (options.seed % 3 != 2) config.state_limits.looks = options.seed % 3 == 0 ? 1 : 8;
+  if (options.seed % 4 == 1) config.records_per_step = 4;
   if (options.purge_step > 0) config.state_limits.purge_step = options.purge_step;
   if (const auto& tiny = options.limits) {
     dlm::Limits& locks = config.state_limits.locks;
@@ -202,7 +206,7 @@ void Machine::start(Duration true_time) {
       config.results_per_turn = options_.backlogs.results_per_turn;
     }
     if (options_.has_ballast) Ballast::scale_down(config);
-    life_->work = WorkChecker(options_.has_ballast ? Ballast::kScale : 1, machines_.size());
+    life_->work = WorkChecker(options_.has_ballast ? Ballast::kScale : 1);
     life_->daemon.emplace(config, life_->node.self(), disk_.record(), [this] {
       lockd::Secret secret;
       for (auto& byte : secret.bits) byte = static_cast<std::byte>(random_.below(256));
@@ -424,8 +428,12 @@ void Machine::hear(Duration true_time, const Machine& sender) {
 }
 
 void Machine::change_members(Duration true_time, const lockd::MemberSet& set) {
+  order(true_time, lockd::ChangeMembers{set});
+}
+
+void Machine::order(Duration true_time, const lockd::Command::Body& command) {
   const Instant now = clock_.at(true_time);
-  life_->daemon->order(now, lockd::ChangeMembers{set});
+  life_->daemon->order(now, command);
   drain(now);
 }
 
@@ -516,9 +524,12 @@ std::optional<Duration> Machine::next_timeout() const {
   if (!running()) return std::nullopt;
   auto deadline = life_->node.next_timeout();
   if (life_->daemon) {
-    const auto other = life_->daemon->next_timeout();
+    auto other = life_->daemon->next_timeout();
+    const bool is_busy = daemon().replica().is_busy();
+    if (is_busy) other = life_->next_step;
     if (other && (!deadline || *other < *deadline)) deadline = other;
-    if (has_backlog()) deadline = std::min(deadline.value_or(Duration::max()), life_->busy_until);
+    if (has_backlog() && !is_busy)
+      deadline = std::min(deadline.value_or(Duration::max()), life_->busy_until);
   }
   if (!deadline) return std::nullopt;
   return clock_.when(*deadline);
@@ -665,7 +676,10 @@ void Machine::drain_into_daemon(Instant now) {
   hand_out(daemon);
   while (daemon.poll_event()) {
   }
-  life_->work.end_turn(now, daemon);
+  daemon.take_discards();
+  if (daemon.replica().is_busy() && life_->next_step <= now.boot)
+    life_->next_step = now.boot + random_.between(Duration(0), kStepPauseMax);
+  life_->work.end_turn(daemon);
 }
 
 }  // namespace sim

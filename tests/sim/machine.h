@@ -134,6 +134,7 @@ class Machine : private evs::TraceSink {
 
   // A person wants another member set.
   void change_members(Duration true_time, const lockd::MemberSet& set);
+  void order(Duration true_time, const lockd::Command::Body& command);
   liblock::protocol::ChangeAnswer change_callers(Duration true_time,
                                                  const liblock::protocol::ChangeCallers& request);
 
@@ -173,7 +174,6 @@ class Machine : private evs::TraceSink {
 
   const std::optional<std::string>& long_step() const { return life_->work.violation(); }
   void end_command(std::uint64_t records) { life_->work.end_command(records); }
-  void note_ring_step() { life_->work.note_ring_step(); }
 
   // Epochs repeat after a disaster. This is added to their numbers for the checkers.
   std::uint64_t epoch_offset = 0;
@@ -194,9 +194,10 @@ class Machine : private evs::TraceSink {
     evs::Node node;
     std::optional<lockd::Daemon> daemon;
     std::optional<lockd::Backlog> backlog;
-    WorkChecker work{1, 1};
+    WorkChecker work{1};
     Duration spent{};       // The time that long steps have taken in this turn.
     Duration busy_until{};  // On the boot clock. No event is applied before.
+    Duration next_step{};   // On the boot clock. Work in steps continues then.
     std::optional<lockd::MemberSetPtr> policy_of;  // The ring member has the policy of this set.
   };
 

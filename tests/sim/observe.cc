@@ -251,7 +251,6 @@ bool World::on_places(lockd::ConnectionId connection,
 void World::activated(const lockd::Epoch& epoch, const std::vector<base::Processor>& members,
                       const std::vector<base::Processor>& holders, const lockd::Activate& activate,
                       const evs::Configuration& configuration) {
-  machines_[acting_]->note_ring_step();
   const Uncounted checking;
   Activation told;
   temptation_ = 12;
@@ -341,11 +340,12 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
                     const lockd::Effects& effects) {
   machines_[acting_]->end_command(state.work() + effects.size());
   const Uncounted checking;
-  const auto is_return = [](const auto& one) {
-    return std::holds_alternative<lockd::OrphansReturned>(one);
-  };
-  if (std::ranges::any_of(effects, is_return)) machines_[acting_]->note_ring_step();
-  if (ballast_) ballast_->note(state, effects);
+  if (ballast_) {
+    ballast_->note(state, effects);
+    if (state.failures().all().size() > Ballast::kScale) coverage_.add("ballast.many_failures");
+    if (state.http_sessions().all().size() > Ballast::kScale)
+      coverage_.add("ballast.many_http_sessions");
+  }
   const auto is_ballast = [&](base::SessionId id) { return ballast_ && ballast_->owns(id); };
   Applied told;
   told.at = now_;

@@ -25,7 +25,7 @@ void SavedTableChecker::relies_on_others(const base::Processor& daemon,
                                          const std::vector<base::Processor>& ring,
                                          std::size_t nodes) {
   const auto holds = [&](const auto& one) { return one != daemon && holders_.contains(one); };
-  if (2 * static_cast<std::size_t>(std::ranges::count_if(ring, holds)) <= nodes)
+  if (2 * static_cast<std::size_t>(std::ranges::count_if(ring, holds)) < nodes)
     report(base::to_string(daemon) + " would not save, although its ring has too few tables");
 }
 

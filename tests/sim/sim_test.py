@@ -112,7 +112,8 @@ RECOVERY_COUNTERS = ["failure.vouched", "failure.fenced", "storage.cold_start_re
     "absent_fenced", "present_rebooted", "power_failed", "notes_deleted", "notes_restored", "disk_restored", "replaced",
     "close_stopped", "job_ended"))]
 LOAD_COUNTERS = ["loads.renewals", "replica.snapshots_loaded", "replica.stagings_kept"]
-BALLAST_COUNTERS = ["backlogs.short", "replica.snapshots_loaded", "replica.orphans_resumed"]
+BALLAST_COUNTERS = ["backlogs.short", "replica.snapshots_loaded", "replica.orphans_resumed", "ballast.many_failures",
+                    "ballast.many_http_sessions"]
 BACKLOG_COUNTERS = ["backlogs.short", "backlogs.congested", "replica.saved_tables_used", "replica.snapshots_loaded"]
 GROUP_COUNTERS = [f"groups.{name}" for name in (
     "transfers", "several_windows", "donor_replaced", "load_repeated", "merges", "rejoins", "state_brought_back",

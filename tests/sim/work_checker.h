@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <tuple>
 
 #include "lockd/daemon.h"
 #include "tests/sim/work_counter.h"
@@ -20,7 +19,7 @@ class WorkChecker {
   enum class Call : std::uint8_t { request, hang_up, timeout, events, results, sending, output };
 
   // A daemon whose budgets are divided by `scale` must do that much less.
-  WorkChecker(std::uint64_t scale, std::size_t nodes) : scale_(scale), nodes_(nodes) {}
+  explicit WorkChecker(std::uint64_t scale) : scale_(scale) {}
 
   template <typename Action>
   void measure(Call call, const Action& action) {
@@ -38,27 +37,16 @@ class WorkChecker {
   // This turn applies a whole backlog that is older than the token time-out, as after a pause.
   void note_ring_ignored() { ignores_ring_ = true; }
 
-  // An epoch has begun, or a node has taken its sessions back. The replica's phase need not show
-  // either, because an epoch can end in the same turn, and a return can be applied in a later one.
-  void note_ring_step() { ++ring_steps_; }
-
   // Judges the calls that one input has caused.
-  void end_turn(base::Instant now, const lockd::Daemon& daemon);
+  void end_turn(const lockd::Daemon& daemon);
 
   const std::optional<std::string>& violation() const { return violation_; }
 
  private:
-  // A turn that changes any of these may visit each session.
-  using Stage = std::tuple<lockd::ReplicaPhase, std::uint64_t, std::uint64_t, bool, bool>;
-
   std::uint64_t scale_;
-  std::size_t nodes_;
   std::array<std::uint64_t, static_cast<std::size_t>(Call::output) + 1> longest_{};
-  Stage stage_;
-  std::uint64_t ring_steps_ = 0;
   std::uint64_t grants_ = 0;  // These two are the daemon's counters at the end of the last turn.
   std::uint64_t resumed_ = 0;
-  bool is_loading_ = false;
   bool ignores_ring_ = false;
   std::optional<std::uint64_t> event_began_;
   std::optional<std::string> long_command_;

@@ -716,6 +716,13 @@ void World::act_in_ballast() {
     ballast_->act(now_, node, *machines_[node]);
     after_machine(node);
   }
+  if (const auto at = healed_ ? std::nullopt : where_members_can_change()) {
+    lockd::MemberWish retain;
+    retain.kind = lockd::MemberWish::Kind::retain;
+    retain.lockspace.name = Ballast::kRetaining;
+    const lockd::State& table = *machines_[*at]->daemon().replica().table();
+    if (table.find_retaining(base::bytes_of(retain.lockspace.name)) == nullptr) wish(*at, retain);
+  }
   run_at(now_ + milliseconds(25), [this] { act_in_ballast(); });
 }
 
@@ -738,7 +745,7 @@ std::optional<std::string> World::unrest() const {
     if (table.counts().outcomes > 0) return "an outcome remains";
     if (!table.http_sessions().all().empty()) return "an HTTP session remains";
     if (!table.failures().all().empty()) return "a failure has not been recovered";
-    if (!table.barriers().open_steps().empty()) return "a barrier step is open";
+    if (std::ranges::distance(table.barriers().open_steps()) > 0) return "a barrier step is open";
     const auto is_revoked = [](const auto& one) {
       return one.second.lease_state.revoked.has_value();
     };

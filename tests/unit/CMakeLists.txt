@@ -73,6 +73,7 @@ ringlock_test(lockd_test MUTABLE
     lockd/clients/ring_queries_test.cc
     lockd/clients/instances_test.cc
     lockd/clients/process_groups_test.cc
+    lockd/clients/gone_holders_test.cc
     lockd/clients/promise_test.cc
     lockd/clients/rights_test.cc
     lockd/clients/session_barriers_test.cc

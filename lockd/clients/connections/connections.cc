@@ -148,7 +148,11 @@ void Connections::part(Instant now, Connection& connection) {
   if (const auto* opening = std::get_if<stage::Opening>(&connection.stage)) {
     if (PendingOpen* open = slots_.find_open(opening->number)) open->connection.reset();
   }
-  if (SessionSlot* slot = slot_of(connection)) slots_.abandon(now, *slot);
+  SessionSlot* slot = slot_of(connection);
+  if (slot == nullptr) return;
+  slots_.abandon(now, *slot);
+  // The departure of a node that stops will orphan all its sessions.
+  if (!shut_down_) slots_.order_detach(now, *slot);
 }
 
 void Connections::forget(ConnectionId id) {
@@ -189,24 +193,28 @@ bool Connections::drop_speechless(Instant now) {
   return is_done;
 }
 
-void Connections::shut_down(Instant now) {
+bool Connections::shut_down(Instant now) {
   shut_down_ = true;
-  std::vector<ConnectionId> all;
-  all.reserve(connections_.size());
-  for (const auto& [id, connection] : connections_) all.push_back(id);
-  for (const ConnectionId id : all) {
-    Connection* connection = find(id);
-    if (connection == nullptr) continue;
-    if (slot_of(*connection) != nullptr) {
-      send(now, id, protocol::Lost{protocol::LostReason::shutdown});
-    } else if (connection->is<stage::Instance>() && !connection->wire.process().is_local()) {
-      send(now, id, protocol::Refused{protocol::Refusal::no_clients, kNodeOfAgentLeaving});
-    } else {
-      send(now, id, protocol::Refused{protocol::Refusal::no_clients, kLeaving});
-    }
-    if ((connection = find(id)) != nullptr) part(now, *connection);
-    close(id);
+  auto next = connections_.lower_bound(next_dismissed_);
+  for (std::size_t n = 0; n < config_.sessions_per_step && next != connections_.end(); ++n)
+    dismiss(now, (next++)->first);
+  if (next == connections_.end()) return true;
+  next_dismissed_ = next->first;
+  return false;
+}
+
+void Connections::dismiss(Instant now, ConnectionId id) {
+  Connection* connection = find(id);
+  if (connection == nullptr) return;
+  if (slot_of(*connection) != nullptr) {
+    send(now, id, protocol::Lost{protocol::LostReason::shutdown});
+  } else if (connection->is<stage::Instance>() && !connection->wire.process().is_local()) {
+    send(now, id, protocol::Refused{protocol::Refusal::no_clients, kNodeOfAgentLeaving});
+  } else {
+    send(now, id, protocol::Refused{protocol::Refusal::no_clients, kLeaving});
   }
+  if (find(id) != nullptr) part(now, *connection);
+  close(id);
 }
 
 std::optional<ClientOutput> Connections::poll_output(bool with_bulk) {

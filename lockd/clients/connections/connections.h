@@ -117,8 +117,9 @@ class Connections {
   // connections, and returns true if it has reached the last one.
   bool drop_speechless(Instant now);
 
-  // Stops accepting clients and notifies the existing ones.
-  void shut_down(Instant now);
+  // Stops accepting clients and notifies the existing ones. Each call visits a limited number of
+  // connections, and returns true if it has reached the last one.
+  bool shut_down(Instant now);
   bool is_shut_down() const { return shut_down_; }
 
   // Writing to hundreds of EVS instances can take longer than the token may wait. If there are
@@ -147,6 +148,7 @@ class Connections {
   // Call this before destroying the connection, which owns the peer.
   void count_down(const Peer& peer);
   void remove(ConnectionId id);
+  void dismiss(Instant now, ConnectionId id);
 
   const SessionsConfig& config_;
   Slots& slots_;
@@ -156,6 +158,7 @@ class Connections {
   UnreadBudgets unread_{config_.instance_unwritten_bytes_max};
   std::map<ConnectionId, Connection> connections_;
   ConnectionId next_swept_{};
+  ConnectionId next_dismissed_{};
   std::map<std::uint32_t, std::size_t> of_user_;
   std::size_t of_agents_ = 0;  // Of the connections.
   std::deque<ConnectionId> output_;

@@ -259,8 +259,11 @@ void Watchers::applied(const Command& command, const State& state, const Effects
   on_lockspaces(second, state);
 }
 
-void Watchers::departed(const State& state, const Effects& effects) {
-  on_sessions(0, state, effects);
+void Watchers::departure_caused(const State& state, const Effect& effect) {
+  on_sessions(0, state, {&effect, 1});
+}
+
+void Watchers::departed(const State& state) {
   on_lockspaces(0, state);
 }
 
@@ -405,7 +408,8 @@ void Watchers::on_denied(std::uint32_t second, const OperateHttp& command, const
   offer(WatchedEvent::denied, std::move(event));
 }
 
-void Watchers::on_sessions(std::uint32_t second, const State& state, const Effects& effects) {
+void Watchers::on_sessions(std::uint32_t second, const State& state,
+                           std::span<const Effect> effects) {
   const auto tell = [&](protocol::SessionChange change, SessionId id) {
     if (is_house(state, id) || is_of_failure(state, id)) return;
     protocol::SessionWatched event;

@@ -61,7 +61,8 @@ class Watchers final : public TableWatcher {
   std::size_t size() const { return watchers_.size(); }
 
   void applied(const Command& command, const State& state, const Effects& effects) override;
-  void departed(const State& state, const Effects& effects) override;
+  void departure_caused(const State& state, const Effect& effect) override;
+  void departed(const State& state) override;
   void replaced(const State& state) override;
   void on_configuration(Instant now, const evs::ConfigurationChange& change);
   void on_quorum(Instant now, const liblock::protocol::Status& status);
@@ -127,7 +128,7 @@ class Watchers final : public TableWatcher {
                  const Effects& effects);
   void on_denied(std::uint32_t second, const OperateHttp& command, const State& state,
                  Status status);
-  void on_sessions(std::uint32_t second, const State& state, const Effects& effects);
+  void on_sessions(std::uint32_t second, const State& state, std::span<const Effect> effects);
   void on_lockspaces(std::uint32_t second, const State& state);
   void remember_lockspaces(const State& state);
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "base/mutant.h"
 
@@ -196,12 +195,15 @@ void Answers::tell_state(Instant now, ConnectionId id) {
   connections_.send(now, id, state);
 }
 
-void Answers::tell_states(Instant now) {
-  std::vector<ConnectionId> concerned;
-  for (const auto& [id, connection] : connections_.all()) {
-    if (connection.is<stage::Opening>() || connection.is<stage::Serving>()) concerned.push_back(id);
+void Answers::continue_telling_states(Instant now) {
+  if (!next_told_) return;
+  const auto& all = connections_.all();
+  auto next = all.lower_bound(*next_told_);
+  for (std::size_t n = 0; n < config_.sessions_per_step && next != all.end(); ++n) {
+    const auto& [id, connection] = *next++;
+    if (connection.is<stage::Opening>() || connection.is<stage::Serving>()) tell_state(now, id);
   }
-  for (const ConnectionId id : concerned) tell_state(now, id);
+  next_told_ = next == all.end() ? std::nullopt : std::optional(next->first);
 }
 
 }  // namespace lockd

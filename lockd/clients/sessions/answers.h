@@ -2,6 +2,7 @@
 // reported only while this node's lease is valid [safety rules 3, 47].
 #pragma once
 
+#include <optional>
 #include <string_view>
 
 #include "lockd/clients/connections/connections.h"
@@ -50,7 +51,11 @@ class Answers {
 
   // Reports whether there is a quorum, and until when the session's locks are valid.
   void tell_state(Instant now, ConnectionId id);
-  void tell_states(Instant now);
+
+  // The same for all sessions, of which each call of the second function visits a limited number.
+  void begin_telling_states() { next_told_ = ConnectionId{}; }
+  void continue_telling_states(Instant now);
+  bool is_telling_states() const { return next_told_.has_value(); }
 
  private:
   liblock::protocol::LeaseNote promise(Instant now, SessionSlot& slot);
@@ -64,6 +69,7 @@ class Answers {
   Connections& connections_;
   Notes& notes_;
   SessionsStatistics& statistics_;
+  std::optional<ConnectionId> next_told_;
 };
 
 }  // namespace lockd

@@ -68,6 +68,9 @@ struct SessionSlot {
   // Its client has sent Capabilities over this connection [safety rule 144].
   bool has_capabilities = false;
 
+  // Its client has sent OnlyBackground.
+  bool has_only_background = false;
+
   // Its client has said over this connection that it accepts cached locks.
   bool takes_rights = false;
 

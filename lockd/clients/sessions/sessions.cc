@@ -202,7 +202,10 @@ SessionSlot* Sessions::on(Instant now, const Resumed& resumed) {
       if (!MUTANT("no_wait_after_resume")) slots_.count_promises_elsewhere(now, *slot);
       leases_.review(now, *slot);
       ++statistics_.sessions_resumed;
-      if (!slot->connection) return nullptr;
+      if (!slot->connection) {
+        slots_.order_detach(now, *slot);
+        return nullptr;
+      }
       if (slot->welcome_due == SessionSlot::Welcome::none) {
         answers_.tell_state(now, *slot->connection);
       } else {
@@ -280,35 +283,28 @@ void Sessions::lose(Instant now, SessionId id, std::string_view why, protocol::L
 
 // ---- The table is another one ----
 
-void Sessions::review(Instant now) {
-  std::vector<SessionId> all;
-  for (const auto& [id, slot] : slots_.all()) all.push_back(id);
-  unreviewed_.clear();
-  std::size_t work = 0;
-  for (const SessionId id : all) {
-    SessionSlot& slot = *slots_.find(id);
-    // An orphan is resumed at once, because its lease is running out.
-    const Session* session = replica_.table()->find(id);
-    const bool stays = session != nullptr && !session->ended() &&
-                       (session->orphaned() ? slot.connection.has_value() : session->at == self_);
-    if (!stays && work >= config_.sessions_per_step && !MUTANT("losses_in_one_step")) {
-      leases_.review(now, slot);
-      unreviewed_.push_back(id);
-      continue;
-    }
-    work += stays ? 0 : 1 + slot.open_requests();
-    review_slot(now, slot);
-  }
-  detach_ghosts(now);
+void Sessions::begin_review() {
+  last_reviewed_ = SessionId{};
+  possible_ghosts_.clear();
 }
 
-// These slots are not renewed while they wait, because every renewal consults the table.
+// A slot that waits for its turn is not renewed wrongly, because every renewal consults the table.
 void Sessions::continue_review(Instant now) {
-  for (std::size_t work = 0; work < config_.sessions_per_step && !unreviewed_.empty();) {
-    SessionSlot* slot = slots_.find(unreviewed_.back());
-    unreviewed_.pop_back();
-    work += 1 + (slot != nullptr ? slot->open_requests() : 0);
-    if (slot != nullptr) review_slot(now, *slot);
+  for (std::size_t work = 0; is_reviewing(); ++work) {
+    if (work >= config_.sessions_per_step && !MUTANT("losses_in_one_step")) return;
+    if (!last_reviewed_) {
+      detach_if_ghost(now, possible_ghosts_.back());
+      possible_ghosts_.pop_back();
+    } else if (const auto next = slots_.all().upper_bound(*last_reviewed_);
+               next != slots_.all().end()) {
+      last_reviewed_ = next->first;
+      SessionSlot& slot = *slots_.find(next->first);
+      if (!shown_attached(slot)) work += slot.open_requests();
+      review_slot(now, slot);
+    } else {
+      last_reviewed_.reset();
+      possible_ghosts_ = replica_.table()->session_table().served_by(self_);
+    }
   }
 }
 
@@ -347,15 +343,14 @@ void Sessions::review_slot(Instant now, SessionSlot& slot) {
 
 // What the table shows attached here without a client is of nobody's use: an orphan, so that it
 // ends.
-void Sessions::detach_ghosts(Instant now) {
-  const State& table = *replica_.table();
-  for (const SessionId id : table.attached_to(self_)) {
-    const Session& session = *table.find(id);
-    if (slots_.find(id) != nullptr) continue;
-    if (session.opened_by == self_ && slots_.find_open(session.number) != nullptr) continue;
-    ++statistics_.ghosts_detached;
-    outbox_.submit(now, Detached{id, session.generation});
-  }
+void Sessions::detach_if_ghost(Instant now, SessionId id) {
+  const Session* session = slots_.find(id) == nullptr ? replica_.table()->find(id) : nullptr;
+  if (session == nullptr || !session->attached() || session->at != self_ ||
+      session->kind() == SessionKind::cache)
+    return;
+  if (session->opened_by == self_ && slots_.find_open(session->number) != nullptr) return;
+  ++statistics_.ghosts_detached;
+  outbox_.submit(now, Detached{id, session->generation});
 }
 
 // ---- Time ----

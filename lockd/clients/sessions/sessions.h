@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -46,11 +47,11 @@ class Sessions {
   // Null, unless the client is here and has its session again: then it can hear what it missed.
   SessionSlot* on(Instant now, const Resumed& resumed);
 
-  // Brings the slots in line with the table [safety rule 7]. It ends only as many sessions as
-  // one turn's budget allows, and leaves the others to continue_review().
-  void review(Instant now);
+  // Brings the slots in line with the table [safety rule 7]. Each call of continue_review() visits
+  // a limited number of sessions.
+  void begin_review();
   void continue_review(Instant now);
-  bool is_reviewing() const { return !unreviewed_.empty(); }
+  bool is_reviewing() const { return last_reviewed_ || !possible_ghosts_.empty(); }
 
   // The order knows the session no more.
   void lose_ended(Instant now, SessionId id);
@@ -69,7 +70,7 @@ class Sessions {
   bool shown_attached(const SessionSlot& slot) const;
   bool has_moved(const SessionSlot& slot) const;
   void review_slot(Instant now, SessionSlot& slot);
-  void detach_ghosts(Instant now);
+  void detach_if_ghost(Instant now, SessionId id);
   void lose(Instant now, SessionId id, std::string_view why,
             liblock::protocol::LostReason reason = liblock::protocol::LostReason::expired);
   bool must_end(Instant now, SessionSlot& slot);
@@ -87,7 +88,8 @@ class Sessions {
   SessionsStatistics& statistics_;
   std::function<Secret()> draw_secret_;
   SessionId last_swept_{};
-  std::vector<SessionId> unreviewed_;
+  std::optional<SessionId> last_reviewed_;  // It is set until all slots have been reviewed.
+  std::vector<SessionId> possible_ghosts_;
 };
 
 }  // namespace lockd

@@ -168,6 +168,18 @@ void Slots::abandon(Instant now, SessionSlot& slot) {
   if (MUTANT("hangup_by_daemon_frees_at_once")) order_close(now, slot);
 }
 
+void Slots::order_detach(Instant now, const SessionSlot& slot) {
+  if (slot.phase == Phase::attached && !MUTANT("gone_client_stays_attached"))
+    outbox_.submit(now, Detached{slot.id, slot.generation});
+}
+
+void Slots::order_background_notice(Instant now, const SessionSlot& slot) {
+  const State* table = replica_.last_table();
+  if (slot.has_only_background && slot.phase == Phase::attached && table != nullptr &&
+      table->has(base::feature::background_notices))
+    outbox_.submit(now, OnlyBackground{slot.id, slot.generation});
+}
+
 OpenNumber Slots::open(Instant now, PendingOpen open) {
   last_open_ = OpenNumber{base::value(last_open_) + 1};
   open.command.number = last_open_;

@@ -62,6 +62,13 @@ class Slots {
   // deadline has passed [safety rule 10].
   void abandon(Instant now, SessionSlot& slot);
 
+  // Makes a session without a connection an orphan, so that every node shows its wait and an
+  // administrator can end that [safety rule 71]. Its slot remains.
+  void order_detach(Instant now, const SessionSlot& slot);
+
+  // Nothing happens unless the client has sent OnlyBackground, and the cluster format allows it.
+  void order_background_notice(Instant now, const SessionSlot& slot);
+
   // Asks for a session.
   OpenNumber open(Instant now, PendingOpen open);
 

@@ -110,7 +110,10 @@ void UserQueues::retry(Instant now) {
   for (; !own_.empty(); own_.pop_front()) {
     if (!try_send(now, own_.front())) return;
   }
-  while (take_turns(now)) {
+
+  // During a load there is always room, and the deliveries of these commands cause the next call.
+  const auto first = replica_.last_command();
+  while (take_turns(now) && replica_.last_command() - first < kFullUsersMax * work_max_) {
   }
 }
 

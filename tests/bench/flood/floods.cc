@@ -109,6 +109,7 @@ std::vector<Flood> all_floods() {
       {"Capabilities", HelloKind::open, Capabilities{.knows_leases = true}},
       {"ConfirmHold", HelloKind::open, ConfirmHold{lock}},
       {"ProcessId", HelloKind::open, ProcessId{}},
+      {"OnlyBackground", HelloKind::open, OnlyBackground{}},
       {"Close", HelloKind::open, Close{}},
       {"EvsJoin", HelloKind::evs, EvsJoin{1, groups}},
       {"EvsLeave", HelloKind::evs, EvsLeave{1, groups}},

@@ -286,9 +286,9 @@ TEST_CASE("the time-out of the leaving runs from the first who leaves") {
   Table table = with_two_inside();
   CHECK(time_out(table, 1) == "");
   CHECK(time_out(table, 1, Step::leave) == "");
-  CHECK(table.open_steps().empty());
+  CHECK(std::ranges::distance(table.open_steps()) == 0);
   leave(table, 1, 1, 3);
-  CHECK(table.open_steps().size() == 1);
+  CHECK(std::ranges::distance(table.open_steps()) == 1);
   CHECK(time_out(table, 1) == "");
   CHECK(time_out(table, 1, Step::leave) == "ended 1/3 g1 leave, ended 2/0 g1 leave");
   CHECK(text(table, 1, Step::leave) == "timed out 1 2");

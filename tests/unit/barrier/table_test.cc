@@ -35,7 +35,7 @@ TEST_CASE("parties and patience change while the barrier is idle") {
   CHECK(change(table, "b", Attribute::parties, 5000) == "refused 9/97: bad config");
   CHECK(change(table, "b", Attribute::patience, 700) == "done 9/97");
   arrive(table, "b", 1, 2);
-  CHECK(table.open_steps().front().patience == 700);
+  CHECK((*table.open_steps().begin()).patience == 700);
   CHECK(change(table, "b", Attribute::parties, 2) == "refused 9/97: in use");
   CHECK(change(table, "b", Attribute::patience, 2) == "refused 9/97: in use");
   arrive(table, "b", 2, 2);

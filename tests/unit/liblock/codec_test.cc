@@ -140,6 +140,7 @@ std::vector<Request> requests() {
       liblock::protocol::Convert{{}, {RequestId{7}, Mode::pr, 0, 0, {}, base::Range{3, 9}}},
       liblock::protocol::Close{true},
       ProcessId{4711},
+      OnlyBackground{},
       SetPermissions{RequestId{8}, RequestId{5}, kStamp, 0640, lockspace},
       ConfirmHold{RequestId{9}},
       ClusterQuery{11},

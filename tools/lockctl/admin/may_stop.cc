@@ -180,7 +180,10 @@ class StopCheck {
     const bool saves = find_counter(status_.counters, "saves_table").has_value();
     if (!votes_.has_other_holders && locks > 0 && !saves)
       return must_stay("table", "no other node has the lock table, and this one cannot save it");
-    const bool must_save = saves && !votes_.others_have_majority();
+
+    // The previous release also saves the table if exactly half of the votes remain.
+    const bool must_save = saves && (is_same_version() ? 2 * votes_.others < votes_.all
+                                                       : !votes_.others_have_majority());
     if (const std::uint64_t entries = locks + status_.sessions;
         must_save && entries > kSavedEntriesMax) {
       return must_stay(

@@ -154,11 +154,13 @@ TEST_CASE("a session with an unpublished lock waits for the table [safety rule 1
   rig.cluster.send_room = ReplicaConfig().chunk_bytes;
   rig.cluster.form_all();
   rig.cluster.pass(400ms);
-  CHECK(
-      rig.table(0)
-          .attached_to(
-              rig.cluster.daemon(kLoader).status(rig.cluster.now).configuration.members.at(kLoader))
-          .size() == 1);
+  const auto loader =
+      rig.cluster.daemon(kLoader).status(rig.cluster.now).configuration.members.at(kLoader);
+  const auto is_attached_there = [&](const Session& session) {
+    return session.attached() && session.at == loader && session.kind() == SessionKind::program;
+  };
+  CHECK(std::ranges::count_if(rig.table(0).sessions() | std::views::values, is_attached_there) ==
+        1);
 }
 
 TEST_CASE("a cached lock is confirmed only by the loaded table [safety rule 125]") {

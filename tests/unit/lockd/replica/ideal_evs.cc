@@ -345,10 +345,9 @@ void World::timeouts() {
 
 bool World::replay(std::uint32_t node) {
   Host& host = (*this)[node];
-  if (!host.up || host.frozen || host.replica->phase() != ReplicaPhase::loading ||
-      !host.replica->next_timeout()) {
-    return false;
-  }
+  if (!host.up || host.frozen) return false;
+  const bool is_loading = host.replica->phase() == ReplicaPhase::loading;
+  if (!host.replica->is_busy() && !(is_loading && host.replica->next_timeout())) return false;
   host.replica->handle_timeout(now(host));
   attend(host);
   return true;

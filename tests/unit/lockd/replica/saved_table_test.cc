@@ -169,7 +169,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("a daemon leaves the table out only if a majority of holders stays [safety rule 112]") {
+TEST_CASE("a daemon leaves the table out only if each majority has a holder [safety rule 112]") {
   Restarting world;
   SUBCASE("the first of three that stop together relies on the others") {
     world.announce({1, 2, 3});
@@ -197,6 +197,43 @@ TEST_CASE("a daemon leaves the table out only if a majority of holders stays [sa
     REQUIRE(is_loading());
     CHECK(world.replica(1).must_finish());
   }
+}
+
+TEST_CASE("half of the votes keep the table for the others [safety rule 112]") {
+  for (const Nodes& all : {Nodes{1, 2}, Nodes{1, 2, 3, 4}}) {
+    Restarting world(all.size());
+    const Nodes half(all.begin(), all.begin() + std::ssize(all) / 2);
+    world.announce(half);
+    for (const std::uint32_t node : half) CHECK_FALSE(world.replica(node).must_finish());
+    world.announce({all.back()});
+    CHECK(world.replica(all.back()).must_finish());
+    world.stop_each(all);
+    world.form(all);
+    CHECK(world.has_lock(1));
+  }
+}
+
+TEST_CASE("nobody is answered from a table between two steps of a departure [safety rule 145]") {
+  World world(3, [](ReplicaConfig& config) { config.records_per_step = 1; });
+  world.start_all();
+  world.run(100ms);
+  for (int sessions = 0; sessions < 8; ++sessions) open(world, 3);
+  world.crash(3);
+  world.install({1, 2});
+  for (int turns = 0; turns < 10 && !world.replica(1).is_busy(); ++turns) {
+    world.rotate();
+    world.order(1);
+    for (const std::uint32_t node : {1U, 2U}) {
+      world.deliver(node);
+      world.write(node);
+    }
+  }
+  for (int rotations = 0; rotations < 3; ++rotations) world.rotate();
+  REQUIRE(world.replica(1).is_busy());
+  CHECK(world.replica(1).table() == nullptr);
+  world.settle();
+  REQUIRE(world.replica(1).table() != nullptr);
+  CHECK(world.replica(1).statistics().orphans_marked >= 8);
 }
 
 TEST_CASE("a saved table needs a majority that vouches for its origin [safety rule 113]") {

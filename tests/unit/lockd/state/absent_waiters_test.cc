@@ -30,7 +30,7 @@ struct Queue : Bench {
     activate.is_restart = is_restart;
     leave_rings_of(activate.departures);
     Effects effects;
-    apply_activate(now_ring, activate, state, effects);
+    base::finish(apply_activate(now_ring, activate, state, effects));
     REQUIRE(reload());
   }
 

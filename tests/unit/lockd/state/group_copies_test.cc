@@ -253,11 +253,12 @@ TEST_CASE_FIXTURE(Table, "one user cannot fill the table") {
 TEST_CASE_FIXTURE(Granted, "a damaged image of the records is refused or has another digest") {
   base::Buffer image;
   base::ByteWriter out(image);
-  state.group_copies().serialize(out);
+  base::finish(state.group_copies().write_image(out));
   for (std::byte& byte : image) {
     byte ^= std::byte{1};
     base::ByteReader in(image);
-    const GroupCopies copies = GroupCopies::deserialize(in);
+    GroupCopies copies;
+    base::finish(copies.read_image(in));
     CHECK((!in.finish() || copies.digest() != state.group_copies().digest()));
     byte ^= std::byte{1};
   }

@@ -231,7 +231,7 @@ TEST_CASE("damage to the HTTP part of a snapshot is refused, or changes the dige
   bench.state.serialize(image);
   base::Buffer part;
   base::ByteWriter writer(part);
-  bench.state.http_sessions().serialize(writer);
+  base::finish(bench.state.http_sessions().write_image(writer));
   const auto begin = std::search(image.begin(), image.end(), part.begin(), part.end());
   REQUIRE(begin != image.end());
 
@@ -251,7 +251,7 @@ TEST_CASE("damage to the HTTP part of a snapshot is refused, or changes the dige
   }
   for (std::size_t size = 0; size < part.size(); ++size) {
     base::ByteReader reader(base::Bytes(part).first(size));
-    HttpSessions::deserialize(reader);
+    base::finish(HttpSessions().read_image(reader));
     CHECK(reader.failed());
   }
 }

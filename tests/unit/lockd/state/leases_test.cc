@@ -23,7 +23,7 @@ struct LeaseBench : Bench {
     message.set.members.push_back({.id = base::NodeId{1}, .name = "", .addresses = {}, .more = {}});
     message.leases = {limit, {{kOne.node, 2s}, {kTwo.node, 5s}}};
     Effects effects;
-    apply_activate(now_ring, message, state, effects);
+    base::finish(apply_activate(now_ring, message, state, effects));
     REQUIRE(reload());
   }
 

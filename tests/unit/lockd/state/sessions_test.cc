@@ -27,13 +27,14 @@ Session session(std::uint64_t id, Processor at = daemon(1)) {
 base::Buffer image_of(const SessionTable& table) {
   base::Buffer bytes;
   base::ByteWriter writer(bytes);
-  table.serialize(writer);
+  base::finish(table.write_image(writer));
   return bytes;
 }
 
 std::optional<SessionTable> table_of(base::Bytes image, const SessionLimits& limits = {}) {
   base::ByteReader in(image);
-  SessionTable table = SessionTable::deserialize(in, limits);
+  SessionTable table(limits);
+  base::finish(table.read_image(in));
   if (!in.finish()) return std::nullopt;
   return table;
 }

@@ -85,7 +85,7 @@ struct Bench {
   Effects depart(std::vector<Departure> departures) {
     leave_rings_of(departures);
     Effects effects;
-    state.apply_departures(now_ring, departures, effects);
+    base::finish(state.apply_departures(now_ring, departures, effects));
     return effects;
   }
 

@@ -28,7 +28,7 @@ TEST_CASE("an OPEN makes a session, attached to its sender, that its daemon find
   CHECK(bench.state.find_opened(kOne, OpenNumber{1}) == session);
   CHECK(bench.state.find_opened(kTwo, OpenNumber{1}) == nullptr);
   CHECK(bench.state.find_opened(daemon(1, 2), OpenNumber{1}) == nullptr);
-  CHECK(bench.state.attached_to(kOne) == std::vector<SessionId>{opened.session});
+  CHECK(bench.state.session_table().served_by(kOne) == std::vector<SessionId>{opened.session});
 }
 
 TEST_CASE("an OPEN applied twice opens once, and says so again") {
@@ -337,7 +337,7 @@ TEST_CASE("a departed daemon's sessions become orphans of its ring, and keep the
   CHECK(bench.state.waits(mark));
   CHECK(bench.state.find(b.session)->attached());
   CHECK(bench.state.find_lock(a.session, held.request)->granted);
-  CHECK(bench.state.attached_to(kOne).empty());
+  CHECK(!bench.state.find(mark.session)->attached());
 }
 
 TEST_CASE("another incarnation's departure leaves a session alone") {
