@@ -17,6 +17,7 @@ pytestmark = pytest.mark.timed
 WORKER = "sh -c 'echo $$; exec cat' <&3"
 WAYS = {"plain": f"{WORKER} &", "nohup": f"nohup {WORKER} &", "own group": f"timeout 1000 {WORKER} &",
         "orphan": f"({WORKER} &);", "beside a daemon": f"setsid -f cat <&3 >/dev/null; {WORKER} &"}
+NOTICE = "held only by the background processes of an earlier run"
 
 
 @pytest.fixture
@@ -46,14 +47,11 @@ def try_quietly(site, *options):
     return run(site, 2, "a", "--quiet", *(options or ["-n"]), "--", "true")
 
 
-def await_names(process):
-    said = process.stderr.readline()
-    assert "until its background processes have exited" in said
-    return said
+def await_notice(site):
+    h.wait_until(lambda: NOTICE in try_quietly(site).stderr, "a later run mentions the background processes")
 
 
 def check_finishes(site, process):
-    assert try_quietly(site).returncode == BUSY
     process.stdin.close()
     assert process.wait(h.DEADLINE) == 3
     assert try_quietly(site).returncode == 0
@@ -62,37 +60,61 @@ def check_finishes(site, process):
 @pytest.mark.parametrize("way", [pytest.param("plain", marks=pytest.mark.short), *list(WAYS)[1:]])
 def test_a_background_process_keeps_the_lock_and_is_named(site, way):
     with job_with_worker(site.socket(1), "run", "a", way=WAYS[way]) as (process, worker):
-        assert f"{worker} (cat)" in await_names(process)
+        assert f"{worker} (cat)" in process.stderr.readline()
+        for options in ["-n"], ["--wait", "100ms"]:
+            ended = try_quietly(site, *options)
+            assert ended.returncode == BUSY and NOTICE in ended.stderr and f"pid {process.pid}" in ended.stderr
         check_finishes(site, process)
 
 
 def test_the_children_of_a_command_with_its_own_session_are_no_daemons(site):
     with job_with_worker(site.socket(1), "run", "a", before=["setsid"]) as (process, _):
-        await_names(process)
+        await_notice(site)
         check_finishes(site, process)
 
 
 def test_a_process_that_becomes_a_daemon_later_frees_the_lock(site):
     way = "sh -c 'echo $$; read -r go; exec setsid cat' <&3 &"
     with job_with_worker(site.socket(1), "run", "a", way=way) as (process, worker):
-        await_names(process)
+        await_notice(site)
         print(file=process.stdin, flush=True)
         assert process.wait(h.DEADLINE) == 3 and is_running(worker)
 
 
-def test_the_lock_survives_restarts_behind_an_agent(site):
+def test_the_lock_and_the_notice_survive_restarts_behind_an_agent(site):
     with site.agent(), job_with_worker(site.outside, "run", "a") as (process, _):
         for node in site.nodes:
             site.stop(node)
             site.start(node)
-        await_names(process)
+        await_notice(site)
         check_finishes(site, process)
+
+
+def test_a_waiter_says_what_it_waits_for(site):
+    with job_with_worker(site.socket(1), "run", "a") as (process, _), \
+            subprocess.Popen([h.LOCKCTL, "--socket", site.socket(2), "run", "a", "--quiet", "--", "true"],
+                             stderr=subprocess.PIPE, text=True) as waiter:
+        said = waiter.stderr.readline()
+        process.stdin.close()
+        assert NOTICE in said and waiter.wait(h.DEADLINE) == 0
+
+
+def test_a_later_run_is_quiet_during_a_minimum_hold_or_beside_a_running_job(site, start_job):
+    with job_with_worker(site.socket(1), "run", "a", "-n", "--hold-at-least", "1h") as (process, _):
+        process.stderr.readline()
+        assert (try_quietly(site).returncode, try_quietly(site).stderr) == (BUSY, "")
+        process.terminate()
+        process.wait(h.DEADLINE)
+    with job_with_worker(site.socket(1), "run", "a", "--shared"):
+        await_notice(site)
+        start_job(site.socket(3), "a", "--shared")
+        assert (try_quietly(site).returncode, try_quietly(site).stderr) == (BUSY, "")
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_an_interrupted_wait_ends_the_processes_and_is_no_success(site, number):
     with job_with_worker(site.socket(1), "run", "a", code=0) as (process, worker):
-        await_names(process)
+        await_notice(site)
         process.send_signal(number)
         assert process.wait(h.DEADLINE) == 128 + number and not is_running(worker)
 

@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <format>
+#include <print>
 #include <string_view>
 #include <thread>
 #include <utility>
@@ -156,12 +158,30 @@ class Acquisition {
                               explanation_of(failure)};
   }
 
+  // The job does not run anywhere then, so even a quiet caller says so.
+  std::optional<Failure> held_by_background() const {
+    const auto holder = find_background_holder(client_.get(), wanted_);
+    if (!holder) return std::nullopt;
+    return Failure{
+        kBusy,
+        std::format("{} is held only by the background processes of an earlier run, on {}: {}. "
+                    "Wait for them to exit, or terminate that lockctl to end them",
+                    printable(wanted_.name), machine_text(holder->node, holder->identity),
+                    program_text(holder->command, holder->identity))};
+  }
+
   void check_failures() {
     const base::Duration waited = patience_.waited();
     if (waited < check_failures_at_) return;
     check_failures_at_ = waited + std::clamp(waited / 4, kTellAfter, kFailureCheckIntervalMax);
     if (lock_state(client_.get()) != LOCK_STATE_READY || !client_->client.is_queued(request_id_))
       return;
+    if (wanted_.tell_background && !has_told_background_) {
+      const auto background = held_by_background();
+      has_told_background_ = background.has_value();
+      if (background) std::println(stderr, "lockctl: {}", background->message);
+    }
+    if (!wanted_.tell_failures && !wanted_.recovery) return;
     const Obstacles obstacles = failure_obstacles();
     if (obstacles.adoptable) {
       lock_cancel(client_.get(), request_id_);
@@ -184,7 +204,10 @@ class Acquisition {
           allow_for_lease();
         }
         const auto busy = is_busy(check);
-        if (busy && *busy) return {};
+        if (busy && *busy) {
+          if (const auto background = held_by_background()) return base::error(*background);
+          return {};
+        }
         if (!busy) error = busy.error();
       }
       if (error == LOCK_ERROR_BUSY) {
@@ -270,7 +293,7 @@ class Acquisition {
     if (outcome.done) return {};
     if (blocker) return base::error(blocked_by(*blocker));
     if (!busy) return base::error(failure(busy.error()));
-    if (*busy) return base::error(failure(LOCK_ERROR_TIMEOUT));
+    if (*busy) return base::error(held_by_background().value_or(failure(LOCK_ERROR_TIMEOUT)));
     // A request that was never queued shows an outage that the daemon has not noticed yet.
     return base::error(client_->client.is_queued(request_id_) ? no_holder()
                                                               : failure(LOCK_ERROR_NOT_QUORATE));
@@ -339,11 +362,13 @@ class Acquisition {
   std::uint64_t request_id_ = 0;
   std::string told_;
   std::string told_failure_;
+  bool has_told_background_ = false;
   // These count from the start of the acquisition.
   base::Duration retry_until_ = kPatience;
   base::Duration check_ancestors_at_ = kAncestorCheckDelay;
   base::Duration check_failures_at_ =
-      wanted_.tell_failures || wanted_.recovery ? kTellAfter : base::Duration::max();
+      wanted_.tell_failures || wanted_.tell_background || wanted_.recovery ? kTellAfter
+                                                                           : base::Duration::max();
 };
 
 }  // namespace

@@ -39,7 +39,8 @@ struct Wanted {
   LeaseOption lease{};
   base::Range range{};
   bool recovery = false;
-  bool tell_failures = false;  // Such a wait may never end, so it is worth a line in a log too.
+  bool tell_failures = false;    // Such a wait may never end, so it is worth a line in a log too.
+  bool tell_background = false;  // The same for a wait for the background processes of another run.
 
   std::string lockspace_name() const { return lockspace.empty() ? "default" : lockspace; }
 };

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/fixed_phrases.h"
 #include "liblock/api/handle.h"
 #include "liblock/reports/blocking.h"
 #include "liblock/reports/query.h"
@@ -71,6 +72,21 @@ Obstacles find_obstacles(lock_client* client, const Wanted& wanted) {
   if (wanted.slots > 1 && !std::ranges::all_of(obstacles.holders, &ShownLock::is_retained))
     obstacles.failures.clear();
   return obstacles;
+}
+
+std::optional<ShownLock> find_background_holder(lock_client* client, const Wanted& wanted) {
+  const auto is_background = [](const protocol::ShowLock& lock) {
+    return !lock.orphaned && lock.command.ends_with(base::fixed_phrase::kOnlyBackground);
+  };
+
+  // The first page usually settles the matter, and needs no second connection.
+  const auto answer = client->client.query(protocol::Show{0, wanted.lockspace_name(), wanted.name},
+                                           std::chrono::milliseconds(kObstacleQueryMs));
+  const auto* page = answer ? std::get_if<protocol::ShowPage>(&*answer) : nullptr;
+  if (page == nullptr || std::ranges::none_of(page->locks, is_background)) return std::nullopt;
+  const std::vector<ShownLock> holders = find_obstacles(client, wanted).holders;
+  if (holders.empty() || !std::ranges::all_of(holders, is_background)) return std::nullopt;
+  return holders.front();
 }
 
 bool lockspace_has_failures(lock_client* client, const Wanted& wanted) {

@@ -21,6 +21,9 @@ std::optional<Showing> show_wanted(const Wanted& wanted);
 // The request need not be queued. The result is empty if the daemon cannot show the locks now.
 Obstacles find_obstacles(lock_client* client, const Wanted& wanted);
 
+// Returns one of the holders in the way, if they are all jobs whose commands have exited.
+std::optional<ShownLock> find_background_holder(lock_client* client, const Wanted& wanted);
+
 // This is a cheap test of whether find_obstacles() could find any failures.
 bool lockspace_has_failures(lock_client* client, const Wanted& wanted);
 

@@ -166,6 +166,7 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
   wanted.range = options.range;
   wanted.recovery = options.recovery;
   wanted.tell_failures = !json && !options.quiet;
+  wanted.tell_background = !json;
   wanted.tell = wanted.tell_failures && isatty(STDERR_FILENO) == 1;
   const Service service = find_own_service();
   const base::Duration asked = base::read_clock(CLOCK_BOOTTIME);
@@ -174,9 +175,10 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
     Failure failure = held.error();
     if (failure.exit_code == kBusy) {
       failure.exit_code = options.busy_code;
-      // That somebody else has it is no error: the exit code tells. A deadlock is one.
-      const bool deadlock = failure.error == LOCK_ERROR_DEADLOCK;
-      if (options.quiet && !json && !deadlock) failure.message.clear();
+      // That somebody else has it is no error: the exit code tells. A deadlock is one, and so are
+      // background processes, which have no error code.
+      const bool is_usual = failure.error != LOCK_ERROR_DEADLOCK && failure.error != 0;
+      if (options.quiet && !json && is_usual) failure.message.clear();
     }
     return base::error(failure);
   }

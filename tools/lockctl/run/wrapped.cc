@@ -52,7 +52,11 @@ base::Result<Ran, Failure> Wrapped::run() {
   const int connection = client.share_sockets([this](int socket) { guard_.keep_open(socket); });
   const auto started = guard_.start(command(), {until_, grace, options_.on_lost, connection});
   running_ = started.has_value();
-  if (options_.max_time) time_out_at_ = base::read_clock(CLOCK_BOOTTIME) + *options_.max_time;
+  const base::Duration now = base::read_clock(CLOCK_BOOTTIME);
+  if (options_.max_time) time_out_at_ = now + *options_.max_time;
+
+  // During a minimum hold the lock would be busy anyway. The label of a leader is its value.
+  if (!options_.is_election) notice_at_ = now + options_.hold_at_least.value_or(base::Duration(0));
   while (running_ && !is_over()) attend(terminal);
   client.share_sockets({});
   if (!started) return base::error(Failure{started.error().exit_code, started.error().reason});
@@ -161,6 +165,10 @@ void Wrapped::await_background() {
   if (!background_) background_.emplace(guard_.pid(), news_.command, options_.until_all_end, now);
   background_->look(now);
   if (background_->have_ended()) return;
+  if (notice_at_ && now >= *notice_at_) {
+    notice_at_.reset();
+    held_.client->client.report_only_background();
+  }
   if (const auto names = warns_ ? background_->take_names(now) : std::nullopt) {
     std::println(stderr,
                  "lockctl: {}: the command has exited, and the lock is held until its background "

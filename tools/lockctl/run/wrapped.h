@@ -91,6 +91,7 @@ class Wrapped {
   bool got_hangup_ = false;
   bool is_stopped_by_systemd_ = false;
   std::optional<BackgroundProcesses> background_;  // Set if the command has left any behind.
+  std::optional<base::Duration> notice_at_;        // When other runs are told about those.
   int background_ended_by_ = 0;                    // The signal that ended the wait for them.
   std::optional<base::Duration> time_out_at_;      // Set until --max-time has elapsed.
   std::optional<base::Duration> kill_rest_at_;     // Set once end_rest() has sent SIGTERM.
