@@ -104,21 +104,39 @@ barrier::Create BarrierRules::creation_of(const Session& session, barrier::By cr
 bool BarrierRules::lets_arrive(const Session& session, std::size_t places,
                                std::size_t bytes) const {
   if (MUTANT("shares_of_places_ignored")) return true;
-  const auto held = [&] {
+
+  // A caller can have tens of thousands of waiting arrivals. Each has one place and no event yet,
+  // so they are only counted. Their values are visited only if the longest ones would be too much.
+  const auto held = [&](bool visits_waiting) {
     const auto& sessions = state_.session_table().of_user(session.at.node, session.uid);
     std::set<SessionId> participants = sessions;
+    std::size_t waiting = 0;
     for (const SessionId id : sessions) {
-      if (const HttpSession* http = http_.find(id))
-        participants.insert(http->participants.begin(), http->participants.end());
+      const HttpSession* http = http_.find(id);
+      if (http == nullptr || http->participants.empty()) continue;
+      const std::size_t before = participants.size();
+      if (visits_waiting) participants.insert_range(http->participants);
+      for (const auto& [event, number] : http->events) {
+        if (const HttpRequest* request = http->find(number); request->is_arrival())
+          participants.insert(request->participant);
+      }
+      // The new arrival is stored already, but has no place yet.
+      if (!visits_waiting)
+        waiting +=
+            http->participants.size() - (participants.size() - before) - (id == session.id ? 1 : 0);
     }
-    return barriers_.held_by(participants);
+    const barrier::Held visited = barriers_.held_by(participants);
+    return barrier::Held{visited.places + waiting,
+                         visited.bytes + waiting * base::kBarrierValueMax};
   };
   const bool root = session.uid == 0;
+  const auto has_bytes = [&](bool visits_waiting) {
+    return lets_take(state_.limits().barriers.value_bytes, barriers_.value_bytes(), bytes, root,
+                     [&] { return held(visits_waiting).bytes; });
+  };
   const bool has_places = lets_take(state_.limits().barriers.places, barriers_.places(), places,
-                                    root, [&] { return held().places; });
-  return (places == 0 || has_places) &&
-         (bytes == 0 || lets_take(state_.limits().barriers.value_bytes, barriers_.value_bytes(),
-                                  bytes, root, [&] { return held().bytes; }));
+                                    root, [&] { return held(false).places; });
+  return (places == 0 || has_places) && (bytes == 0 || has_bytes(false) || has_bytes(true));
 }
 
 void BarrierRules::on(const Step& step, const BarrierCreate& create) {

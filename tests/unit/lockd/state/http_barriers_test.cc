@@ -139,5 +139,25 @@ TEST_CASE("the arrivals of an HTTP session are limited, and count towards its ca
   CHECK(bench.reload(limits));
 }
 
+TEST_CASE("the check of a caller's share visits no waiting arrival, and counts each outcome") {
+  StateLimits limits;
+  limits.barriers.places = 1024;
+  HttpBench bench(limits);
+  std::uint64_t number = 0;
+  std::uint64_t work_max = 0;
+  const auto arrive_at = [&](const std::string& name) {
+    const std::uint64_t before = bench.state.barriers().work();
+    const OperateHttp command{{}, bench.own, RequestId{number}, arrive(number + 1, name, 2)};
+    const Status status = only<HttpApplied>(bench.apply(kOne, command)).at(0).status;
+    work_max = std::max(work_max, bench.state.barriers().work() - before);
+    return ++number, status;
+  };
+  for (int party = 0; party < 4; ++party) arrive_at("complete");
+  while (arrive_at(std::to_string(number)) == Status::arrived) {
+  }
+  CHECK(bench.state.barriers().places() == 805);
+  CHECK(work_max < 32);
+}
+
 }  // namespace
 }  // namespace lockd
