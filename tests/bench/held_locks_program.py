@@ -10,10 +10,10 @@ from local_cluster.waiting import check
 
 
 @contextlib.contextmanager
-def held_locks(first_line: str, *arguments: object) -> Iterator["subprocess.Popen[str]"]:
+def held_locks(first_line: str, *arguments: object, user: int | None = None) -> Iterator["subprocess.Popen[str]"]:
     """Waits for the program's first line, and kills the program at the end."""
     command = [os.path.join(BUILD, "tests/bench/held_locks"), *map(str, arguments)]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, user=user) as process:
         try:
             check(process.stdout is not None and process.stdout.readline().strip() == first_line, "the load did not start")
             yield process
