@@ -88,6 +88,9 @@ void TableReports::report_expiry(SessionId id) {
                                          base::text_of(one.lockspace), base::text_of(one.resource),
                                          some_retained});
   }
+
+  // A daemon that is present reports the losses of its own clients, with a better cause.
+  if (std::ranges::binary_search(ring_.regular().members, session->at)) return;
   LostLocks lost = granted_locks_of(table, id);
   if (lost.count == 0) return;
   lost.cause = revocation_of(table, id);

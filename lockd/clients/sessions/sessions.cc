@@ -365,6 +365,9 @@ bool Sessions::sweep(Instant now) {
     last_swept_ = next->first;
     SessionSlot& slot = *slots_.find(last_swept_);
     work += 1 + (slot.has_run_out(now) ? slot.open_requests() : 0);
+    if (!slot.connection && !connections_.is_shut_down() && replica_.table() != nullptr &&
+        shown_attached(slot))
+      slots_.order_detach(now, slot);
     if (must_end(now, slot)) end_connected(now, slot);
   }
   return false;

@@ -168,8 +168,13 @@ void Slots::abandon(Instant now, SessionSlot& slot) {
   if (MUTANT("hangup_by_daemon_frees_at_once")) order_close(now, slot);
 }
 
+// The requests of an orphan cannot time out. So a session that holds nothing stays attached until
+// they have, or until one is granted.
 void Slots::order_detach(Instant now, const SessionSlot& slot) {
-  if (slot.phase == Phase::attached && !MUTANT("gone_client_stays_attached"))
+  const State* table = replica_.last_table();
+  const bool only_waits = !slot.patience.empty() && table != nullptr &&
+                          table->locks().count_of(slot.id) == table->locks().waiting_of(slot.id);
+  if (slot.phase == Phase::attached && !only_waits && !MUTANT("gone_client_stays_attached"))
     outbox_.submit(now, Detached{slot.id, slot.generation});
 }
 

@@ -42,6 +42,26 @@ TEST_CASE("a holder without a connection is an orphan, and can return [safety ru
   CHECK(holder.cluster.daemon(2).replica().table()->locks().count_of(holder.welcome.session) == 1);
 }
 
+TEST_CASE("a waiter without a connection times out, and is an orphan once it waits no more") {
+  GoneHolder holder;
+  Client& waiter = holder.cluster.open(1);
+  const SessionId id = waiter.next<protocol::Welcome>().value().session;
+  protocol::Acquire acquire{{RequestId{1}, {}, holder.cluster.now}, {"default", "a"}};
+  acquire.patience = 300;
+  waiter.send(acquire);
+  waiter.hang_up(HangUp::broken);
+  std::size_t locks = 0;
+  SUBCASE("it times out") {}
+  SUBCASE("it is granted") {
+    holder.client->hang_up();
+    locks = 1;
+  }
+  holder.cluster.pass(900ms);
+  const State& table = *holder.cluster.daemon(2).replica().table();
+  CHECK(table.locks().count_of(id) == locks);
+  CHECK(table.find(id)->orphaned());
+}
+
 TEST_CASE("a label mentions background processes once, and only from format 14") {
   for (const Format format : {kOldestFormat, kNewestFormat}) {
     GoneHolder holder(format);

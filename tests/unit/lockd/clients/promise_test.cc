@@ -290,7 +290,8 @@ TEST_CASE("a new session uses nothing before it has sent CAPABILITIES [safety ru
     old.hello();
     const std::uint64_t commands = cluster.daemon(0).replica().last_command();
     old.send(request);
-    CHECK(cluster.daemon(0).replica().last_command() == commands);
+    CHECK(cluster.daemon(0).replica().last_command() == commands + 1);  // It is DETACHED.
+    CHECK(cluster.daemon(0).replica().table()->sessions().rbegin()->second.orphaned());
     check_refused_as_old(cluster, old);
   }
 }

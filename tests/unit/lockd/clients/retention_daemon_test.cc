@@ -280,7 +280,7 @@ TEST_CASE("ranges: a client that has missed the result of a change of range gets
   const operations::Convert widen{held.request, protocol::Mode::ex, 0, 200, {}, base::Range{0, 20}};
   const protocol::Reply queued = rig.order(*holder.client, widen);
   REQUIRE(queued.answer == protocol::Answer::queued);
-  holder.client->hang_up(HangUp::broken);
+  holder.client->reads = false;
   auto expected = protocol::Answer::queued;
   SUBCASE("it still waits") {}
   SUBCASE("it was granted") {
@@ -291,6 +291,7 @@ TEST_CASE("ranges: a client that has missed the result of a change of range gets
     rig.cluster.pass(300ms);
     expected = protocol::Answer::timed_out;
   }
+  holder.client->hang_up(HangUp::broken);
   rig.resume(holder, 2);
   holder.client->send(protocol::Convert{{queued.request, queued.request, rig.cluster.now}, widen});
   const protocol::Reply result = holder.client->answer(queued.request).value();

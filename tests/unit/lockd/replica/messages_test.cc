@@ -57,7 +57,7 @@ TEST_CASE("what is wrong with a configuration is said with the name of the field
         "commands_max, command_bytes_max");
   CHECK(complaint([](ReplicaConfig& c) { c.chunk_bytes = 0; }) == "chunk_bytes, chunks_under_way");
   CHECK(complaint([](ReplicaConfig& c) { c.housekeeping_under_way = 0; }) ==
-        "housekeeping_under_way, held_effects_max");
+        "housekeeping_under_way, held_effects_max, records_per_step");
   CHECK(complaint([](ReplicaConfig& c) { c.expire_stagger = -1s; }) == "expire_stagger");
 }
 

@@ -217,7 +217,7 @@ TEST_CASE("nobody is answered from a table between two steps of a departure [saf
   World world(3, [](ReplicaConfig& config) { config.records_per_step = 1; });
   world.start_all();
   world.run(100ms);
-  for (int sessions = 0; sessions < 8; ++sessions) open(world, 3);
+  for (std::uint64_t number = 1; number <= 8; ++number) open(world, 3, number);
   world.crash(3);
   world.install({1, 2});
   for (int turns = 0; turns < 10 && !world.replica(1).is_busy(); ++turns) {
