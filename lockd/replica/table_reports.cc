@@ -89,16 +89,19 @@ void TableReports::report_expiry(SessionId id) {
                                          some_retained});
   }
 
-  // A daemon that is present reports the losses of its own clients, with a better cause.
-  if (std::ranges::binary_search(ring_.regular().members, session->at)) return;
+  // If the daemon is present, only the connection has failed, and that daemon reports the loss.
+  const bool is_own = session->at == self_;
+  if (!is_own && std::ranges::binary_search(ring_.regular().members, session->at)) return;
   LostLocks lost = granted_locks_of(table, id);
   if (lost.count == 0) return;
   lost.cause = revocation_of(table, id);
   if (const HttpSession* http = table.http_sessions().find(id);
       http != nullptr && lost.cause.empty())
     lost.cause = "its HTTP client at " + http->address + " stopped renewing, and its lease expired";
+  if (lost.cause.empty() && is_own)
+    lost.cause = "the connection broke, and the program did not return in time";
   if (lost.cause.empty()) lost.cause = "its node failed or was cut off, and its lease expired";
-  statistics_.locks_expired += counts_for_ring() ? lost.count : 0;
+  statistics_.locks_expired += is_own || counts_for_ring() ? lost.count : 0;
   reports_.emplace_back(std::move(lost));
 }
 

@@ -608,6 +608,11 @@ constexpr Mutant kMutants[] = {
 // Not found by 6,000 random seeds, or not yet tried that long: their rules are tested by the unit
 // tests alone.
 constexpr Mutant kRareMutants[] = {
+    {"gone_client_stays_attached",
+     "safety rule 71: root cannot end the wait for a holder without a connection"},
+    {"half_of_the_votes_saves",
+     "safety rule 112: one of two nodes saves a table that it will discard"},
+    {"epoch_confirmed_between_steps", "safety rule 145: clients are answered between two steps"},
     {"recover_restarts_versions",
      "safety rule 73: a second recovery inherits the settings from before the first", "callers"},
     {"caller_command_reads_old_list",

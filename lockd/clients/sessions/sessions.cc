@@ -247,8 +247,13 @@ void Sessions::on(Instant now, const Superseded& superseded) {
 }
 
 void Sessions::on(Instant now, const SessionEnded& ended) {
-  const SessionSlot* slot = slots_.find(ended.session);
+  SessionSlot* slot = slots_.find(ended.session);
   if (slot == nullptr || ended.generation > slot->generation) return;
+
+  // TableReports has named the locks of an orphan that has expired.
+  if (ended.reason == SessionEnded::Reason::expired && !slot->connection &&
+      !std::exchange(slot->loss_reported, true) && slot->times.held.size() > 0)
+    ++statistics_.sessions_lost;
   if (slot->phase != Phase::closing) return lose_ended(now, slot->id);
   ++statistics_.sessions_closed;
   if (slot->connection) connections_.close(*slot->connection);
