@@ -53,7 +53,7 @@ def test_all_nodes_go_forward_and_back_and_forward(site):
     token = site.token(1)
     assert [format_at(site, node) for node in NODES] == [OLDEST] * 3
     assert site.status(2)["update"]["held"]
-    assert "holds the cluster format" in site.lockctl(2, "status").stdout
+    assert f"holds the cluster at format {OLDEST}" in site.lockctl(2, "status").stdout
 
     install(site, old, *NODES)
     assert site.token(1) > token
