@@ -164,10 +164,11 @@ class Acquisition {
     if (!holder) return std::nullopt;
     return Failure{
         kBusy,
-        std::format("{} is held only by the background processes of an earlier run, on {}: {}. "
-                    "Wait for them to exit, or terminate that lockctl to end them",
-                    printable(wanted_.name), machine_text(holder->node, holder->identity),
-                    program_text(holder->command, holder->identity))};
+        std::format(
+            "{} is held only by the background processes of an earlier run: {}, pid {} on {}. "
+            "Wait for them to exit, or send SIGTERM to that pid to end them",
+            printable(wanted_.name), program_text(holder->command, holder->identity), holder->pid,
+            machine_text(holder->node, holder->identity))};
   }
 
   void check_failures() {
