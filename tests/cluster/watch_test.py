@@ -76,7 +76,7 @@ def test_what_happens_to_a_lock(cluster):
         check(quorum["event"] == "quorum" and quorum["primary"] and quorum["votes"] >= quorum["quorum"], f"{quorum}")
         with h.holder(cluster, 1, "jobs"):
             opened, _ = watcher.until("session", change="opened")
-            check(opened["node"] == 1 and "run jobs" in opened["command"] or "cat" in opened["command"], f"{opened}")
+            check(opened["node"] == 1 and opened["command"] == "sh", f"{opened}")
             granted = watcher.next()
             shown = json.loads(succeeds(cluster.lockctl(3, "--json", "show", "jobs")))["holders"][0]
             check(granted["event"] == "granted" and granted["lockspace"] == "default", f"{granted}")
