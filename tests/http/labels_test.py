@@ -11,7 +11,7 @@ from client_packages import JAVA
 from lock_api import TOKENS
 
 NODE = """const client = new (require("ringlock").Client)();
-client.withLock("a", async () => console.log((await client.holders("a"))[0].label)).then(() => client.close());"""
+client.withLock("a", async () => console.log((await client.holders("a"))[0].label));"""
 PYTHON = 'import ringlock\nwith ringlock.lock("a"): print(ringlock.lock("a").holders()[0].label)'
 SOURCE = """void main() throws Exception {
   try (var client = ringlock.Ringlock.builder().build(); var _ = client.lock("a")) {
