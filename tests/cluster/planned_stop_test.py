@@ -322,8 +322,8 @@ clients = [ringlock.Client(lease=600, rights=False) for _ in range(5)]
 locks = [clients[number % 5].lock(str(number)).acquire() for number in range({count})]
 print(flush=True)
 input()"""
-    with subprocess.Popen([*h.PYTHON, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          env={**os.environ, "LOCKD_SOCKET": cluster.socket(1), "LD_LIBRARY_PATH": f"{h.BUILD}/liblock"}) as holder:
+    environment = {**os.environ, "LOCKD_SOCKET": cluster.socket(1), "LD_LIBRARY_PATH": f"{h.BUILD}/liblock"}
+    with subprocess.Popen([*h.PYTHON, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment) as holder:
         try:
             assert holder.stdout.readline()
             fails(cluster.lockctl(1, "may-stop", "--restart"), BUSY if refusal else 0, refusal or "")

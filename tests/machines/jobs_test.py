@@ -91,8 +91,9 @@ def test_the_timer_runs_the_job_on_one_machine_and_fails_on_none(lab):
 
 def test_only_a_service_that_systemd_restarts_terminates_what_its_command_leaves_behind(node):
     for number, (options, code, terminates) in enumerate([
-            ("-p Restart=always", 0, True), ("-p Restart=on-failure", 1, True), ("-p Restart=on-failure -p Type=oneshot", 1, True),
-            ("-p Restart=on-failure -p Type=oneshot", 0, False), ("-p Restart=no", 1, False), ("-p Type=oneshot", 0, False)]):
+            ("-p Restart=always", 0, True), ("-p Restart=on-failure", 1, True),
+            ("-p Restart=on-failure -p Type=oneshot", 1, True), ("-p Restart=on-failure -p Type=oneshot", 0, False),
+            ("-p Restart=no", 1, False), ("-p Type=oneshot", 0, False)]):
         node.do(f"systemd-run --no-block --unit job{number} -p RestartSec=1h {options} "
                 f"lockctl run job{number} -- sh -c 'sleep 1000 & exit {code}'")
         if terminates:
