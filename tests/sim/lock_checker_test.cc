@@ -1600,8 +1600,9 @@ TEST_CASE("FREE: a lock that was released in time is not retained") {
   const auto history = [](std::int64_t released_at) {
     Kinds k;
     k.checker().mark_in_effect(ms(5), {"disk"});
-    k.checker().client_asks(ms(10), lock(kA, 1),
-                            {.resource = "k", .mode = Mode::ex, .lockspace = "disk"});
+    k.checker().client_asks(
+        ms(10), lock(kA, 1),
+        {.resource = "k", .mode = Mode::ex, .lockspace = "disk", .machine = "one"});
     k.apply({granted(lock(kA, 1), "k", Mode::ex, 1)});
     ok(13, lock(kA, 1), 1)(k.checker());
     releases(released_at, lock(kA, 1))(k.checker());

@@ -84,7 +84,10 @@ void LockChecker::Impl::check_need_to_retain(const Applied& applied, LockName na
   const bool undisturbed =
       undisturbed_from_ &&
       lock.ok_at > std::max(*undisturbed_from_, slow_disk_until_) + std::chrono::seconds(1);
-  if (undisturbed || !session.ended) wrong("but its program has released it in time");
+  // An HTTP caller's release counts as lost from a margin before its deadline [safety rule 102].
+  const bool has_library = !lock.machine.empty();
+  if (undisturbed || (has_library && !session.ended))
+    wrong("but its program has released it in time");
 }
 
 void LockChecker::Impl::take_retained(const Applied& applied, LockName name) {
