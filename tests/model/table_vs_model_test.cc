@@ -145,7 +145,9 @@ TEST_CASE("conversions beside every holder and whoever waits do as in the model"
                    release(2), release(1)});
             agree({acquire(4, dlm::Mode::nl), acquire(1, from), acquire(2, third),
                    convert(4, other), asks, release(2), release(4)});
-            tried += 3;
+            agree({acquire(1, from), acquire(2, third), convert(2, other),
+                   acquire(3, dlm::Mode::cr), asks, release(2), release(1)});
+            tried += 4;
           }
         }
       }

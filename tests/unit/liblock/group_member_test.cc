@@ -404,17 +404,51 @@ TEST_CASE_FIXTURE(Pair,
   CHECK(empty.state == text);
 }
 
-TEST_CASE_FIXTURE(Pair, "a state wins over its own past even if the epochs have fallen") {
+// No state has had a grant, so only the history of their quorums can decide.
+TEST_CASE_FIXTURE(GrantingGroup, "an unused state does not replace one that has had messages") {
+  Program& a = add(nullptr);
+  REQUIRE(a.member.send(base::bytes_of("t"), false));
+  run();
+  bool joins_in_time = false;
+  SUBCASE("it starts after the holder has departed") {}
+  SUBCASE("the holder departs before it answers") {
+    joins_in_time = true;
+  }
+  if (!joins_in_time) disconnect(a);
+  Program& empty = add(joins_in_time ? &a : nullptr);
+  if (joins_in_time) disconnect(a);
+  run();
+  Program& passer = add(&empty);
+  run();
+  disconnect(passer);
+  run();
+  enter(a, &empty);
+  run(kTimeout);
+  CHECK(a.state == "t");
+  CHECK(empty.state == "t");
+}
+
+TEST_CASE_FIXTURE(GrantingGroup, "a state wins over its own past even if the epochs have fallen") {
+  bool is_safe = true;
+  SUBCASE("it has had a grant") {}
+  SUBCASE("it has never had one") {
+    is_safe = false;
+  }
+  Program& a = add(nullptr);
+  Program& b = add(&a);
+  REQUIRE(a.member.send(base::bytes_of("t"), is_safe));
+  run();
   form_ring({&a, &b}, true);
+  run();
   disconnect(a);
   disconnect(b);
   forget_epochs();
   enter(b, nullptr);
-  b.send("x");
-  run(kTimeout);
+  REQUIRE(b.member.send(base::bytes_of("x"), is_safe));
+  run(kTimeout + 1s);
   enter(a, &b);
   run();
-  CHECK(a.state == text + "x");
+  CHECK(a.state == "tx");
 }
 
 TEST_CASE_FIXTURE(Pair, "a message to a member that has left is an error for its sender") {

@@ -123,6 +123,7 @@ TEST_CASE("loss: a deadline that passes while the client has no locks means noth
   client.request(false);
   CHECK_FALSE(client.detector.lost_at_expiry());
   client.detector.on_grant();
+  CHECK_FALSE(client.exit_is_lost());
   client.request();
   CHECK_FALSE(client.close_is_lost());
   CHECK(client.detector.lost_at_expiry());

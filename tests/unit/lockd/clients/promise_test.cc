@@ -178,6 +178,8 @@ TEST_CASE("a client that claims a lock that it never had, or claims it twice, ga
 TEST_CASE("a daemon that stops while the ring changes still publishes its cached locks") {
   Promise promise;
   promise.hold(true);
+  promise.cluster.daemon(0).prepare_stop(promise.cluster.now);
+  promise.cluster.settle();  // The stop then has no announcement to wait for.
   promise.cluster.break_ring(0);
   promise.cluster.daemon(0).stop(promise.cluster.now);
   promise.cluster.pass(400ms);

@@ -540,6 +540,8 @@ TEST_CASE("a daemon that stops returns the entry of a release that is still unde
   Client& client = rig.open(0, 1);
   rig.earn(client, "a", 1);
   const Rig::Lock lock = rig.take(client, "a");
+  rig.cluster.daemon(0).prepare_stop(rig.cluster.now);
+  rig.cluster.settle();  // The stop then has no announcement to wait for.
   rig.cluster.unheard.insert(0);
   client.release(lock.request, lock.token);
   rig.cluster.daemon(0).stop(rig.cluster.now);

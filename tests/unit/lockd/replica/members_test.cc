@@ -484,6 +484,22 @@ TEST_CASE("one member holds the format until it confirms the update [safety rule
   CHECK(set_in_force(world, 1).format == kNewestFormat);
 }
 
+TEST_CASE("an update that is confirmed before its hold is in the member set raises the format") {
+  World world(3, [](ReplicaConfig& config) { config.reads = kOldestFormat; });
+  world.start_all();
+  world.carry_changes();
+  for (const std::uint32_t node : {1U, 2U, 3U}) {
+    world.crash(node);
+    world[node].config.reads = kNewestFormat;
+    world.start(node);
+    world.replica(node).set_format_hold(node == 3);
+    world.install({1, 2, 3});
+    if (node == 3) world.replica(3).confirm_update();
+    world.carry_changes();
+  }
+  CHECK(set_in_force(world, 1).format == kNewestFormat);
+}
+
 TEST_CASE("the last release founds a cluster with this one, in its own format") {
   for (const std::uint32_t old : {1U, 3U}) {
     World world(3);

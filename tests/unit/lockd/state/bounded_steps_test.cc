@@ -122,9 +122,9 @@ TEST_CASE("each of many holders is notified once, in steps") {
 TEST_CASE("locks that become orphans count towards the step of a purge") {
   Bench bench(steps_of(4));
   std::vector<Client> clients;
-  for (std::uint64_t number = 1; number <= 4; ++number) {
+  for (std::uint64_t number = 1; number <= 2; ++number) {
     Client& client = clients.emplace_back(bench.client(kOne, number));
-    for (int i = 0; i < 7; ++i) {
+    for (int i = 0; i < 12; ++i) {
       bench.apply(kOne, Acquire{client.request(client.next++),
                                 "default",
                                 "x",
