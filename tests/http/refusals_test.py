@@ -68,11 +68,13 @@ def test_node_keeps_its_lock_with_a_renewed_certificate(start_driver, start_clus
     client = start_driver("node-sessions")
     client.connect(web.url, token="certificate", folder=tmp_path)
     take_all([client])
-    certify(tmp_path, "callers", "later callers", is_authority=True)
-    certify(tmp_path, "client", "carol", "callers")
+    certify(tmp_path, "later", "later callers", is_authority=True)
+    certify(tmp_path, "client", "carol", "later")
     client.await_renewal()
-    assert client.ask("tls", tmp_path) == "ok"
     web.process.stop()
+    # A running server would reload this file, and refuse the client before it has its new certificate.
+    shutil.copy(tmp_path / "later.pem", tmp_path / "callers.pem")
+    assert client.ask("tls", tmp_path) == "ok"
     web.start()
     client.outlive_deadline()
     assert client.ask("release") == "ok" and client.take("a").isdigit()
