@@ -25,7 +25,10 @@ namespace protocol = liblock::protocol;
 class FloodConnection {
  public:
   FloodConnection(const Flood& flood, const std::string& path)
-      : request_(flood.request), welcomed_(!flood.hello), as_gateway_(flood.as_gateway) {
+      : request_(flood.request),
+        welcomed_(!flood.hello),
+        as_gateway_(flood.as_gateway),
+        opens_session_(flood.hello == protocol::HelloKind::open) {
     if (auto connected = liblock::connected_to(path)) socket_ = std::move(*connected);
     if (!flood.hello) return;
     if (as_gateway_) protocol::encode(protocol::ActFor{"flood"}, unsent_);
@@ -60,7 +63,7 @@ class FloodConnection {
     for (auto frame = frames_.next(); frame && *frame; frame = frames_.next()) {
       const protocol::Response response = protocol::decode_response(**frame).value();
       if (as_gateway_) follow_session(response);
-      if (std::holds_alternative<protocol::Welcome>(response))
+      if (opens_session_ && std::holds_alternative<protocol::Welcome>(response))
         protocol::encode(protocol::Capabilities{.knows_leases = true}, unsent_);
       welcomed_ = welcomed_ || !std::holds_alternative<protocol::State>(response);
       if (const auto* reply = std::get_if<protocol::Reply>(&response))
@@ -123,6 +126,7 @@ class FloodConnection {
   protocol::Request request_;
   bool welcomed_;
   bool as_gateway_;
+  bool opens_session_;
   std::optional<protocol::HttpSessionKey> session_;
   std::uint64_t http_locks_ = 0;
   liblock::Descriptor socket_;
