@@ -164,8 +164,11 @@ RunResult World::run() {
         break;
       }
       // Each grant may have to wait until a sluggish disk has reserved its token, and a user with
-      // little work in flight releases many locks one by one.
-      const bool advancing = look_at < std::max(disks_idle_from_, last_release_at_) + 4 * kRestStep;
+      // little work in flight releases many locks one by one. An HTTP client closes its session
+      // once after its last release, and the session has to expire if that server refuses.
+      const Duration expiry = http_network_ ? 2 * options_.lease_max() : Duration(0);
+      const bool advancing =
+          look_at < std::max(disks_idle_from_, last_release_at_ + expiry) + 4 * kRestStep;
       const bool settled =
           restful == 0 && !partition_lasts_ && whole_for_ >= kSettledLooks && !advancing;
       const Duration bound = partition_lasts_ ? kCoreRestBound : kRestBound;
