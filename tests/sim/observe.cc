@@ -33,6 +33,13 @@ std::optional<lockd::Command::Body> command_in(base::Bytes payload) {
   return ordered ? std::optional(std::move(ordered->command.body)) : std::nullopt;
 }
 
+bool is_ready_message(base::Bytes payload) {
+  if (payload.empty() || payload.back() != static_cast<std::byte>(lockd::PayloadKind::replica))
+    return false;
+  const auto message = lockd::decode_ring_message(payload.first(payload.size() - 1));
+  return message && std::holds_alternative<lockd::Ready>(message->body);
+}
+
 bool leaves_by_force(const std::optional<lockd::Command::Body>& command) {
   const auto* leave = command ? std::get_if<lockd::LeaveLockspace>(&*command) : nullptr;
   return leave && leave->force;
@@ -143,6 +150,10 @@ void World::on_event(std::size_t node, const evs::Event& event) {
   }
   evs_checker_.delivered(at, delivery);
   read_check(node, delivery.payload, &delivery);
+  // The sender of a READY has the whole table, although it may deliver that message after others.
+  if (with_daemons() && !saved_table_checker_.is_holder(delivery.sender) &&
+      is_ready_message(delivery.payload))
+    saved_table_checker_.has_table(delivery.sender);
   if (delivery.sequence >> 32 != 0) coverage_.add("numbers.packet_over_32_bits");
 }
 

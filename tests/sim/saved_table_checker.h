@@ -30,6 +30,7 @@ class SavedTableChecker {
   void disks_restored() { active_.clear(); }
 
   void has_table(const base::Processor& daemon) { holders_.insert(daemon); }
+  bool is_holder(const base::Processor& daemon) const { return holders_.contains(daemon); }
 
   // The daemon is stopping, and has decided not to save its table.
   void relies_on_others(const base::Processor& daemon, const std::vector<base::Processor>& ring,
