@@ -79,6 +79,7 @@ class Replica::Impl {
   void on(Instant now, const Processor& origin, Ready&& m);
   void on(Instant now, const Processor& origin, DigestVote&& m);
   base::Steps continue_table(Instant now, evs::Delivery delivery, Activate activate);
+  base::Steps apply_presence(Instant now, evs::Delivery delivery, Command command);
   void adopt_staging(Instant now);
   void step(bool digest_due);
   void take_effects(Instant now, Effects&& effects, std::uint64_t command);

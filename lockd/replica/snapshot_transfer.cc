@@ -156,8 +156,13 @@ std::size_t Staging::replay(const evs::Delivery& delivery) {
     work_.start(replay_activate(delivery, std::move(*activate)));
     return 1 + work_.run(config_.records_per_step);
   }
+  Command& command = std::get<Ordered>(message->body).command;
+  if (std::holds_alternative<NodePresent>(command.body)) {
+    work_.start(replay_presence(delivery, std::move(command)));
+    return 1 + work_.run(config_.records_per_step);
+  }
   Effects nobody_is_told;
-  state_->apply(delivery.sender, std::get<Ordered>(message->body).command, nobody_is_told);
+  state_->apply(delivery.sender, command, nobody_is_told);
   replayed_(delivery, *state_, nobody_is_told);
   return 1 + nobody_is_told.size() + state_->changes().size();
 }
@@ -165,6 +170,12 @@ std::size_t Staging::replay(const evs::Delivery& delivery) {
 base::Steps Staging::replay_activate(evs::Delivery delivery, Activate activate) {
   Effects nobody_is_told;
   co_yield base::elements_of(apply_activate(delivery.ring, activate, *state_, nobody_is_told));
+  replayed_(delivery, *state_, nobody_is_told);
+}
+
+base::Steps Staging::replay_presence(evs::Delivery delivery, Command command) {
+  Effects nobody_is_told;
+  co_yield base::elements_of(state_->apply_presence(delivery.sender, command, nobody_is_told));
   replayed_(delivery, *state_, nobody_is_told);
 }
 

@@ -117,6 +117,7 @@ class Staging {
  private:
   std::size_t replay(const evs::Delivery& delivery);
   base::Steps replay_activate(evs::Delivery delivery, Activate activate);
+  base::Steps replay_presence(evs::Delivery delivery, Command command);
   base::Steps load();
 
   SnapshotId id_;

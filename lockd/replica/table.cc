@@ -130,8 +130,10 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ordered&& m) {
   if (epoch_.follows()) {
     ++statistics_.applied;
     statistics_.applied_in_transition += ring_.in_transition() ? 1 : 0;
-    Effects effects;
     epoch_.table->state.set_watched(watcher_ != nullptr);
+    if (std::holds_alternative<NodePresent>(m.command.body))
+      return begin_work(apply_presence(now, *delivering_, std::move(m.command)));
+    Effects effects;
     epoch_.table->state.apply(origin, m.command, effects);
     note_applied(*delivering_, epoch_.table->state, effects);
     if (watcher_ != nullptr) watcher_->applied(m.command, epoch_.table->state, effects);
@@ -141,8 +143,27 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ordered&& m) {
                own_.settle(m.number));
   } else {
     if (std::holds_alternative<Revoke>(m.command.body)) checks_.discard();
+    const bool was_complete = transfer_.is_complete();
     transfer_.on_command(*delivering_);
+    if (was_complete && !transfer_.is_complete()) begin_work(transfer_.finish_replay());
   }
+  step(false);
+}
+
+// A client can read the table between two steps, because each leaves it consistent. No client has
+// sent this command [safety rule 145].
+base::Steps Replica::Impl::apply_presence(Instant now, evs::Delivery delivery, Command command) {
+  State& state = epoch_.table->state;
+  Effects effects;
+  co_yield base::elements_of(state.apply_presence(delivery.sender, command, effects));
+  note_applied(delivery, state, effects);
+  if (watcher_ != nullptr) watcher_->applied(command, state, {});
+  for (Effect& effect : effects) {
+    if (watcher_ != nullptr) watcher_->departure_caused(state, effect);
+    take_effect(now, std::move(effect), 0);
+    co_yield 1;
+  }
+  if (ring_.in_transition()) held_.delay();
   step(false);
 }
 

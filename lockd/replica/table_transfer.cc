@@ -119,6 +119,13 @@ void TableTransfer::on_command(const evs::Delivery& delivery) {
   if (epoch_.active->confirmed) ring_.send(Want{});
 }
 
+base::Steps TableTransfer::finish_replay() {
+  while (staging_ && !staging_->complete()) {
+    staging_->replay_some(config_.replay_step);
+    co_yield config_.records_per_step;
+  }
+}
+
 // What is being delivered, in the log of the snapshot that loads. It may be what completes it.
 bool TableTransfer::log_in_staging(const evs::Delivery& delivery) {
   const bool was_complete = staging_->complete();

@@ -45,6 +45,12 @@ class TableTransfer : private ReplicaContext {
   void on_command(const evs::Delivery& delivery);
   bool is_replaying() const { return staging_ && staging_->replaying(); }
   void replay_some();
+
+  // A load that is complete may have sent READY, so no event may overtake a command that it replays
+  // in steps [safety rule 145].
+  bool is_complete() const { return staging_ && staging_->complete(); }
+  [[nodiscard]] base::Steps finish_replay();
+
   EpochState::Table take_table(const Attempt& attempt);
   void stop_loading() {
     if (staging_) discards_.add(staging_);

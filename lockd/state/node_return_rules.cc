@@ -34,11 +34,11 @@ base::Steps NodeReturnRules::await_return(const Departure& departure, Effects& e
     core_.ensure_house(daemon);
 }
 
-void NodeReturnRules::on(const Step& step, const NodePresent& present) {
+base::Steps NodeReturnRules::arrive(const Step& step, const NodePresent& present) {
   retention_rules_.note_return(step.origin.node);
-  if (!boots_.arrive(step.origin, present.boot)) return;
-  if (!MUTANT("orphans_lost_in_restart")) return_orphans(step);
-  if (!MUTANT("lockspaces_lost_in_restart")) return_lockspaces(step);
+  if (!boots_.arrive(step.origin, present.boot)) co_return;
+  if (!MUTANT("orphans_lost_in_restart")) co_yield base::elements_of(return_orphans(step));
+  if (!MUTANT("lockspaces_lost_in_restart")) co_yield base::elements_of(return_lockspaces(step));
   lockspace_rules_.recover_members(step.effects);
 }
 
@@ -47,10 +47,13 @@ void NodeReturnRules::on(const Step& /*step*/, const NodeStopped& stopped) {
   if (boots_.is_last_to_depart(stopped.daemon)) retention_rules_.note_stop(stopped.daemon.node);
 }
 
-void NodeReturnRules::return_orphans(const Step& step) {
+base::Steps NodeReturnRules::return_orphans(const Step& step) {
   const std::vector<SessionId> waiting(std::from_range, sessions_.awaiting_node());
+  // Growing would move all effects in one step.
+  step.effects.reserve(step.effects.size() + waiting.size());
   for (const SessionId id : waiting) {
     ++work_.others;
+    co_yield 1;
     const Session& session = *sessions_.find(id);
     if (boots_.successor_of(session.at) != step.origin) continue;
     // The departure may have interrupted the closing of the session, which PURGE then finishes.
@@ -65,21 +68,25 @@ void NodeReturnRules::return_orphans(const Step& step) {
 
 // A node that is back in its old slot has nothing to recover. So if its programs held locks in the
 // lockspace, it has to wait until one of them resumes, or until their locks are freed.
-void NodeReturnRules::return_lockspaces(const Step& step) {
+base::Steps NodeReturnRules::return_lockspaces(const Step& step) {
   for (const Processor& gone : lockspaces_.gone()) {
     if (boots_.successor_of(gone) != step.origin) continue;
-    std::vector<SessionId> unresumed = sessions_.served_at(step.origin.node);
-    work_.others += unresumed.size();
-    std::erase_if(unresumed, [&](SessionId id) {
+    std::vector<SessionId> unresumed;
+    for (const SessionId id : sessions_.served_at(step.origin.node)) {
+      ++work_.others;
+      co_yield 1;
       const Session& session = *sessions_.find(id);
-      return session.kind() != SessionKind::program || !session.has_lost_client();
-    });
+      if (session.kind() == SessionKind::program && session.has_lost_client())
+        unresumed.push_back(id);
+    }
     for (const std::string& name : lockspaces_.gone_from(gone)) {
       work_.others += unresumed.size();
-      const auto holds = [&](SessionId id) {
-        return state_.locks().holds_in(id, base::bytes_of(name));
-      };
-      if (std::ranges::any_of(unresumed, holds) && !MUTANT("failed_slot_not_recovered")) continue;
+      bool is_held = false;
+      for (auto id = unresumed.begin(); id != unresumed.end() && !is_held; ++id) {
+        co_yield 1;
+        is_held = state_.locks().holds_in(*id, base::bytes_of(name));
+      }
+      if (is_held && !MUTANT("failed_slot_not_recovered")) continue;
       if (lockspaces_.find(name)->joins_of_gone(gone) > 0 &&
           lockspaces_.bring_back(name, gone, step.origin))
         lockspace_rules_.tell_members(name, step.effects);

@@ -22,7 +22,7 @@ class NodeReturnRules : private StateContext {
         retention_rules_(retention_rules),
         recovery_rules_(recovery_rules) {}
 
-  void on(const Step& step, const NodePresent& present);
+  [[nodiscard]] base::Steps arrive(const Step& step, const NodePresent& present);
   void on(const Step& step, const NodeStopped& stopped);
 
   // Makes what the departed daemon held without a client wait for its successor.
@@ -32,8 +32,8 @@ class NodeReturnRules : private StateContext {
   dlm::Ending ending_at_expiry(const Session& session) const;
 
  private:
-  void return_orphans(const Step& step);
-  void return_lockspaces(const Step& step);
+  base::Steps return_orphans(const Step& step);
+  base::Steps return_lockspaces(const Step& step);
 
   NodeBoots& boots_;
   SessionTable& sessions_;

@@ -78,9 +78,9 @@ class State::Rules {
       orphans().on(step, body);
     } else if constexpr (Applies<LockspaceRules, Body>) {
       lockspaces().on(step, body);
+    } else if constexpr (std::is_same_v<Body, NodePresent>) {
+      base::finish(arrive(step, body));
     } else if constexpr (Applies<NodeReturnRules, Body>) {
-      if constexpr (std::is_same_v<Body, NodePresent>)
-        machines().note_presence(step.origin.node, body);
       node_returns().on(step, body);
     } else if constexpr (Applies<MachineRules, Body>) {
       machines().on(step, body);
@@ -89,6 +89,12 @@ class State::Rules {
     } else {
       state_.on(step, body);
     }
+  }
+
+  [[nodiscard]] base::Steps arrive(const Step& step, const NodePresent& present) const {
+    machines().note_presence(step.origin.node, present);
+    NodeReturnRules rules = node_returns();
+    co_yield base::elements_of(rules.arrive(step, present));
   }
 
  private:

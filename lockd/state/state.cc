@@ -91,6 +91,20 @@ State::State(const StateLimits& limits)
 }
 
 void State::apply(Processor origin, const Command& command, Effects& effects) {
+  const Step step = begin_command(origin, command, effects);
+  std::visit([&](const auto& body) { Rules(*this).apply(step, body); }, command.body);
+  end_command(effects);
+}
+
+base::Steps State::apply_presence(Processor origin, const Command& command, Effects& effects) {
+  const Step step = begin_command(origin, command, effects);
+  const Rules rules(*this);
+  co_yield base::elements_of(
+      without_query_work(rules.arrive(step, std::get<NodePresent>(command.body))));
+  end_command(effects);
+}
+
+State::Step State::begin_command(Processor origin, const Command& command, Effects& effects) {
   begin_step();
   second_ = command.second;
   locks_.set_second(second_);
@@ -99,9 +113,11 @@ void State::apply(Processor origin, const Command& command, Effects& effects) {
   }
   ring_ = command.ring;
   barriers_.set_ring(command.ring);
-  const Step step{origin, command.ring, effects, command.second};
   if (watched_) sessions_gone_.clear();
-  std::visit([&](const auto& body) { Rules(*this).apply(step, body); }, command.body);
+  return {origin, command.ring, effects, command.second};
+}
+
+void State::end_command(Effects& effects) {
   if (lockspaces_.has_keepers()) Rules(*this).lockspaces().recover_members(effects);
   if (watched_) locks_gone_ = locks_.take_gone();
   end_step();
@@ -149,8 +165,13 @@ base::Steps State::apply_departures(RingId ring, std::span<const Departure> depa
   if (MUTANT("departures_forgotten")) departures = {};
   // Growing would move all effects in one step.
   if (!departures.empty()) effects.reserve(effects.size() + 2 * sessions_.sessions().size());
-  for (const std::size_t records : depart(departures, effects, absent)) {
-    // The work of queries between two steps does not count.
+  co_yield base::elements_of(without_query_work(depart(departures, effects, absent)));
+  end_step();
+}
+
+// The work of queries between two steps does not count.
+base::Steps State::without_query_work(base::Steps steps) {
+  for (const std::size_t records : steps) {
     const CommandWork own = work_;
     const dlm::Work locks_before = locks_.work();
     const std::uint64_t barriers_before = barriers_.work();
@@ -159,7 +180,6 @@ base::Steps State::apply_departures(RingId ring, std::span<const Departure> depa
     work_.locks = locks_.work() - (locks_before - own.locks);
     work_.others -= barriers_.work() - barriers_before;
   }
-  end_step();
 }
 
 base::Steps State::depart(std::span<const Departure> departures, Effects& effects,

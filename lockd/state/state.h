@@ -111,6 +111,10 @@ class State final : private StateCore {
   // ACTIVATE [safety rule 49].
   void apply(Processor origin, const Command& command, Effects& effects);
 
+  // Does the same for a NodePresent, which can visit all sessions [safety rule 145].
+  [[nodiscard]] base::Steps apply_presence(Processor origin, const Command& command,
+                                           Effects& effects);
+
   // At ACTIVATE, and nowhere else: the sessions attached to these processors become orphans
   // [safety rule 24]. Sessions of others stay as they are. `ring` is that of the ACTIVATE. Other
   // requests pass those of the sessions on the `absent` nodes.
@@ -336,6 +340,9 @@ class State final : private StateCore {
   void on(const Step& step, const ColdEnd& end);
   void on(const Step& step, const ChangeMembers& change);
 
+  Step begin_command(Processor origin, const Command& command, Effects& effects);
+  void end_command(Effects& effects);
+  base::Steps without_query_work(base::Steps steps);
   base::Steps depart(std::span<const Departure> departures, Effects& effects,
                      std::span<const base::NodeId> absent);
   void orphan_at_departure(SessionId id, const Departure& departure, bool is_absent,

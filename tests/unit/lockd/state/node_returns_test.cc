@@ -56,6 +56,25 @@ struct AbsenceRig : Bench {
   std::vector<Mark> marks;
 };
 
+TEST_CASE_FIXTURE(AbsenceRig, "a node gets its orphans back one in each step [safety rule 145]") {
+  constexpr std::uint64_t kPrograms = 20;
+  for (std::uint64_t number = 2; number < 2 + kPrograms; ++number) {
+    program = client(kOne, number, 0);
+    lock(program, base::lock_flag::persistent, std::to_string(number));
+    exit();
+  }
+  stop();
+  const Command command{now_ring, NodePresent{kBoot}};
+  Effects effects;
+  std::size_t before = 0;
+  for (const std::size_t records : state.apply_presence(daemon(1, ++lives), command, effects)) {
+    CHECK(effects.size() <= before + records);
+    before = effects.size();
+  }
+  CHECK(effects.size() == kPrograms);
+  CHECK(before >= kPrograms - 1);
+}
+
 TEST_CASE("orphans and lockspaces survive any number of restarts [safety rule 85]") {
   AbsenceRig rig;
   rig.leave_orphan();
