@@ -168,12 +168,12 @@ ringlock_library(lockd_shell
     shell/dev_gateway.cc
     shell/dev_node.cc
     shell/disk/disk_probe.cc
+    shell/disk/disk_writer.cc
     shell/disk/marked_file.cc
     shell/disk/note_folder.cc
     shell/disk/record_file.cc
     shell/disk/record_migration.cc
     shell/disk/record_store.cc
-    shell/disk/record_writer.cc
     shell/disk/ring_log_file.cc
     shell/disk/saved_table_file.cc
     shell/dlm_tree.cc

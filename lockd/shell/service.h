@@ -25,8 +25,8 @@
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"
 #include "lockd/shell/disk/disk_probe.h"
+#include "lockd/shell/disk/disk_writer.h"
 #include "lockd/shell/disk/record_store.h"
-#include "lockd/shell/disk/record_writer.h"
 #include "lockd/shell/disk/ring_log_file.h"
 #include "lockd/shell/disk/saved_table_file.h"
 #include "lockd/shell/disk/slow_disk_log.h"
@@ -164,7 +164,7 @@ class Service : private evs::net::Member::Listener,
   Log& log_;
   EvsTrace* trace_;  // Null: nothing is recorded.
   RefusalLog refusals_;
-  RecordWriter writer_;
+  DiskWriter writer_;
   std::optional<DiskProbe> probe_;
   std::optional<RingAddresses> addresses_;
   std::unique_ptr<evs::net::Member> member_;

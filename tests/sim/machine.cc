@@ -481,7 +481,7 @@ void Machine::record_written(Duration true_time, std::uint64_t id) {
   drain(now);
 }
 
-// The shell retries the write and tells the daemon nothing (lockd/shell/disk/record_writer.h).
+// The shell retries the write and tells the daemon nothing (lockd/shell/disk/disk_writer.h).
 bool Machine::record_failed(std::uint64_t id) {
   if (!writing_ || writing_->id != id) return false;
   disk_.write_in_part(writing_->record, random_);

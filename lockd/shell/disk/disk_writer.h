@@ -17,16 +17,16 @@
 
 namespace lockd {
 
-class RecordWriter {
+class DiskWriter {
  public:
   // Called from the loop when a write completes. `durable` can be false only after give_up().
   using Ended = std::function<void(std::uint64_t id, bool durable)>;
 
   // The arguments must outlive this object, and the loop must run once more before it is closed.
-  RecordWriter(uv_loop_t& loop, RecordStore& store, Log& log, Ended ended);
-  ~RecordWriter();  // The writer must not be busy.
-  RecordWriter(const RecordWriter&) = delete;
-  RecordWriter& operator=(const RecordWriter&) = delete;
+  DiskWriter(uv_loop_t& loop, RecordStore& store, Log& log, Ended ended);
+  ~DiskWriter();  // The writer must not be busy.
+  DiskWriter(const DiskWriter&) = delete;
+  DiskWriter& operator=(const DiskWriter&) = delete;
 
   bool busy() const { return busy_; }
 

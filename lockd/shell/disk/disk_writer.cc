@@ -1,4 +1,4 @@
-#include "lockd/shell/disk/record_writer.h"
+#include "lockd/shell/disk/disk_writer.h"
 
 #include <utility>
 
@@ -14,45 +14,45 @@ constexpr std::uint64_t kPauseMilliseconds = 200;
 
 }  // namespace
 
-RecordWriter::RecordWriter(uv_loop_t& loop, RecordStore& store, Log& log, Ended ended)
+DiskWriter::DiskWriter(uv_loop_t& loop, RecordStore& store, Log& log, Ended ended)
     : loop_(loop), store_(store), log_(log), ended_(std::move(ended)), pause_(new uv_timer_t) {
   CHECK(uv_timer_init(&loop_, pause_) == 0);
   work_.data = pause_->data = this;
 }
 
-RecordWriter::~RecordWriter() {
+DiskWriter::~DiskWriter() {
   CHECK(!busy_);
   evs::net::close_and_delete(pause_);
 }
 
-void RecordWriter::write(RecordWrite write) {
+void DiskWriter::write(RecordWrite write) {
   CHECK(!busy_);
   busy_ = true;
   write_ = std::move(write);
   begin();
 }
 
-void RecordWriter::give_up() {
+void DiskWriter::give_up() {
   given_up_ = true;
   if (!busy_ || working_) return;
   uv_timer_stop(pause_);
   busy_ = false;
 }
 
-void RecordWriter::begin() {
+void DiskWriter::begin() {
   working_ = true;
   begun_ = base::read_clocks().boot;
   const int queued = uv_queue_work(
       &loop_, &work_,
       [](uv_work_t* work) {
-        auto& self = *static_cast<RecordWriter*>(work->data);
+        auto& self = *static_cast<DiskWriter*>(work->data);
         self.result_ = self.store_.write(self.write_.record);
       },
-      [](uv_work_t* work, int) { static_cast<RecordWriter*>(work->data)->end(); });
+      [](uv_work_t* work, int) { static_cast<DiskWriter*>(work->data)->end(); });
   CHECK(queued == 0);
 }
 
-void RecordWriter::end() {
+void DiskWriter::end() {
   working_ = false;
   times_.add(base::read_clocks().boot - begun_);
   if (!result_) {
@@ -69,7 +69,7 @@ void RecordWriter::end() {
     return;
   }
   uv_timer_start(
-      pause_, [](uv_timer_t* timer) { static_cast<RecordWriter*>(timer->data)->begin(); },
+      pause_, [](uv_timer_t* timer) { static_cast<DiskWriter*>(timer->data)->begin(); },
       kPauseMilliseconds, 0);
 }
 
