@@ -39,6 +39,7 @@ struct Feature {
 namespace feature {
 
 inline constexpr Feature background_notices{14, 13, "notices about background processes"};
+inline constexpr Feature stored_holds{14, 13, "stored minimum holds"};
 
 }  // namespace feature
 }  // namespace base

@@ -22,6 +22,7 @@ ringlock_library(lockd_state MUTABLE COUNTED
     state/failures.cc
     state/group_copies.cc
     state/hold_rules.cc
+    state/hold_storage.cc
     state/http_rules.cc
     state/http_sessions.cc
     state/image_loader.cc
@@ -56,6 +57,10 @@ ringlock_library(lockd_replica MUTABLE COUNTED
     replica/choice_by_sets.cc
     replica/config.cc
     replica/expiry.cc
+    replica/hold_keeper.cc
+    replica/hold_log.cc
+    replica/hold_restoration.cc
+    replica/hold_timers.cc
     replica/impl.cc
     replica/lease.cc
     replica/member_advice.cc
@@ -169,6 +174,7 @@ ringlock_library(lockd_shell
     shell/dev_node.cc
     shell/disk/disk_probe.cc
     shell/disk/disk_writer.cc
+    shell/disk/hold_store.cc
     shell/disk/marked_file.cc
     shell/disk/note_folder.cc
     shell/disk/record_file.cc

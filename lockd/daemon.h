@@ -21,6 +21,7 @@
 //   node.set_nodes(now, daemon.replica().ring_nodes());
 //   while (auto datagram = node.poll_transmit()) send it;
 //   if (auto write = daemon.poll_record_write()) start it; later handle_record_written();
+//   if (auto write = daemon.poll_hold_write()) start it; later handle_holds_written();
 //   while (auto output = daemon.poll_output()) write it, handle_written(), hang up if
 //   output->close;
 //   if (daemon.waits_for_readers()) once more from the loop on;
@@ -150,6 +151,13 @@ class Daemon {
   // The record: at most one write is under way.
   std::optional<RecordWrite> poll_record_write() { return replica_.poll_record_write(); }
   void handle_record_written(Instant now, std::uint64_t id, bool ok);
+
+  // The files of the minimum holds; see Replica::read_holds().
+  DamagedHoldFiles read_holds(Instant now, const HoldFileContents& files) {
+    return replica_.read_holds(now, files);
+  }
+  std::optional<HoldWrite> poll_hold_write() { return replica_.poll_hold_write(); }
+  void handle_holds_written(Instant now) { replica_.handle_holds_written(now); }
 
   // The clients. A connection begins with handle_connect() and ends with handle_hang_up(), or with
   // an output that says close; bytes may come in any portions up to a few KiB.

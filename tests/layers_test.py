@@ -108,7 +108,7 @@ DOORS = {
     "lockd/migrate": ["format1_record", "migration"],
     "lockd/state": ["state", "command", "barrier_uses", "image_loader", "image_writer", "limit_advice", "lockspace_table", "shares",
                     "effects", "table_watcher", "members_only", "session_table"],
-    "lockd/replica": ["replica", "config", "clock_watch", "member_advice", "ring_policy", "table_report"],
+    "lockd/replica": ["replica", "config", "clock_watch", "hold_files", "member_advice", "ring_policy", "table_report"],
     "lockd/paths": ["sizes"],
     "lockd/clients": ["clients", "connections/client_scheduler", "connections/client_connection", "connections/daemon_event", "connections/fair_share",
                       "groups/instances", "admin/member_requests", "queries/queries", "queries/watchers", "recovery/note_store"],

@@ -245,6 +245,7 @@ int Client::keep(const lock_grant& grant, std::uint32_t milliseconds,
                  std::optional<Callback> callback) {
   Call lock(*this);
   operations::KeepLock request{RequestId{grant.id}, milliseconds};
+  advice_.clear();
   if (!request.has_valid_time()) {
     advice_ = "A minimum hold must last from 1 millisecond to 24 hours.";
     request.milliseconds = 0;  // The caller must not reach KeepLock::kEnd by accident.
@@ -430,6 +431,7 @@ int Client::set_permissions(std::string_view lockspace, std::uint16_t permission
 
 int Client::revoke(const operations::Revoke& grant) {
   Call lock(*this);
+  advice_.clear();
   return finish(lock, machine_.revoke(read_clocks(), grant), std::nullopt);
 }
 

@@ -2,6 +2,7 @@ package ringlock
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 )
 
@@ -141,6 +142,14 @@ func (b *batch) text(key, value string) {
 		}
 	}
 	b.body = append(b.body, '"')
+}
+
+// route asks for a minimum hold to be reported in an event, so that no later batch waits for a disk.
+func (b *batch) route() string {
+	if slices.ContainsFunc(b.entries, func(e batchEntry) bool { return e.operation == opKeep }) {
+		return "/operations?keep=async"
+	}
+	return "/operations"
 }
 
 func (b *batch) isAnsweredBy(results []result) bool {

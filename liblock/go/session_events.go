@@ -50,6 +50,9 @@ func (s *session) keepPolling() {
 		for _, event := range events {
 			if t := s.tickets[event.Lock]; t != nil && event.State == "granted" {
 				t.handleGrant(event)
+			} else if t != nil {
+				t.handleResult(server, opKeep, event)
+				t.handleWanted(event)
 			}
 			s.poll.after = max(s.poll.after, event.Number)
 		}

@@ -98,7 +98,7 @@ func (s *session) sendBatch(b *batch, server *server, timeout time.Duration) err
 	response := struct {
 		Results []result `json:"results"`
 	}{make([]result, 0, len(b.entries))}
-	if err := s.call(context.Background(), server, timeout, http.MethodPost, "/operations", b.body, &response); err != nil {
+	if err := s.call(context.Background(), server, timeout, http.MethodPost, b.route(), b.body, &response); err != nil {
 		return err
 	}
 	if !b.isAnsweredBy(response.Results) {

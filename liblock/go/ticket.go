@@ -22,7 +22,7 @@ type ticket struct {
 	outage    outage
 
 	// These record what the cluster has reported. None of them is ever reset.
-	queued, granted, kept, notified, released bool
+	queued, granted, storing, kept, notified, released bool
 	token                                     uint64
 	err                                       error
 
@@ -117,11 +117,15 @@ func (t *ticket) handleResult(server *server, sent operation, r result) {
 	case sent == opWithdraw && r.State == "released":
 		t.err = ErrTimeout
 		t.remove()
+	case r.State == "waiting" && sent == opKeep:
+		t.storing = true
+		t.updateListening()
 	case r.State == "waiting":
 		t.queued = true
 		t.updateListening()
 	case r.State == "kept":
 		t.kept = true
+		t.updateListening()
 	case r.State == "busy":
 		t.err = ErrBusy
 		t.remove()
@@ -140,6 +144,10 @@ func (t *ticket) handleGrant(r result) {
 		t.granted, t.token = true, r.Token
 		signal(t.changed)
 	}
+	t.handleWanted(r)
+}
+
+func (t *ticket) handleWanted(r result) {
 	if r.Wanted && t.wanted != nil && !t.notified {
 		t.notified = true
 		close(t.wanted)
@@ -148,7 +156,7 @@ func (t *ticket) handleGrant(r result) {
 }
 
 func (t *ticket) updateListening() {
-	expectsEvent := t.queued && !t.granted || t.granted && t.wanted != nil && !t.notified
+	expectsEvent := t.queued && !t.granted || t.storing && !t.kept || t.granted && t.wanted != nil && !t.notified
 	switch listening := expectsEvent && !t.removed && t.operation != opRelease; {
 	case listening && !t.listening:
 		t.listening = true

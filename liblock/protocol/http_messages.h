@@ -40,7 +40,9 @@ struct HttpSessionKey {
 };
 
 struct HttpOperation {
-  enum class Kind : std::uint8_t { lock, keep, release, campaign, arrive, withdraw };
+  // `keep_async` does not wait for the disks, and reports the outcome in an event. It needs
+  // base::feature::stored_holds.
+  enum class Kind : std::uint8_t { lock, keep, release, campaign, arrive, withdraw, keep_async };
   enum class Wait : std::uint8_t { queue, only_try, once };
 
   Kind kind = Kind::lock;
@@ -54,7 +56,7 @@ struct HttpOperation {
   Wait wait = Wait::queue;
   bool notify = false;
 
-  // This is for Kind::keep.
+  // This is for an operation that keeps().
   std::uint32_t at_least_ms = 0;
 
   // This is for Kind::release. The client may have lost the lock [safety rule 102].
@@ -64,13 +66,14 @@ struct HttpOperation {
   std::string value{};
   std::uint32_t parties = 0;
 
+  bool keeps() const { return kind == Kind::keep || kind == Kind::keep_async; }
   bool takes_lock() const { return kind == Kind::lock || kind == Kind::campaign; }
   bool starts_request() const { return takes_lock() || kind == Kind::arrive; }
 
   static void fields(auto& io, auto& v) {
-    io.word("kind", v.kind, Kind::lock, Kind::withdraw);
+    io.word("kind", v.kind, Kind::lock, Kind::keep_async);
     io("lock", v.lock);
-    if (v.kind == Kind::keep) io("at_least_ms", v.at_least_ms);
+    if (v.keeps()) io("at_least_ms", v.at_least_ms);
     if (v.kind == Kind::release) io("lost", v.lost);
     if (!v.starts_request()) return;
     io.name("lockspace", v.lockspace, kLockspaceBytesMax);

@@ -132,6 +132,14 @@ Failure failure_of(int error, lock_client* client, const std::string& socket) {
   return failure(error, client != nullptr, advice.data(), socket);
 }
 
+Failure failure_of_hold(int error, lock_client* client, const std::string& socket) {
+  std::array<char, 512> advice{};
+  lock_advice(client, advice.data(), advice.size());
+  if (error != LOCK_ERROR_NOT_QUORATE || advice[0] == '\0')
+    return failure_of(error, client, socket);
+  return {kUnavailable, advice.data(), error, kHoldNotStored};
+}
+
 Failure failure_of_evs(int error, lock_evs* evs, const std::string& socket) {
   std::array<char, 512> advice{};
   lock_evs_advice(evs, advice.data(), advice.size());

@@ -20,6 +20,10 @@ struct Failure {
 // failed.
 Failure failure_of(int error, lock_client* client, const std::string& socket);
 
+// The same of a call that begins or ends a minimum hold, which can also fail for this reason.
+inline constexpr const char* kHoldNotStored = "hold_not_stored";
+Failure failure_of_hold(int error, lock_client* client, const std::string& socket);
+
 // The same of a call of liblock/evs.h; null if lock_evs_open() failed.
 Failure failure_of_evs(int error, lock_evs* evs, const std::string& socket);
 

@@ -28,9 +28,12 @@ struct UpdateState {
 }  // namespace
 
 std::span<const Improvement> improvements() {
-  static constexpr Improvement kAll[] = {{base::feature::background_notices, "feature",
-                                          "\"lockctl run\" reports a lock that only the background "
-                                          "processes of an earlier run hold."}};
+  static constexpr Improvement kAll[] = {
+      {base::feature::background_notices, "feature",
+       "\"lockctl run\" reports a lock that only the background "
+       "processes of an earlier run hold."},
+      {base::feature::stored_holds, "feature",
+       "Minimum holds survive a cold start, and end on time after restarts."}};
   return kAll;
 }
 

@@ -177,4 +177,12 @@ void Keeping::start(const Acquisition& lock, unsigned duration_ms) {
   if (error != 0) finish_call(error, client);
 }
 
+// Only the advice tells a failed disk from a missing quorum.
+void Keeping::finish_call(int error, lock_client* client) {
+  if (error != LOCK_ERROR_NOT_QUORATE) return Operation::finish_call(error, client);
+  std::array<char, 1024> advice{};
+  lock_advice(client, advice.data(), advice.size());
+  finish(error, advice.data());
+}
+
 }  // namespace liblock::ticket

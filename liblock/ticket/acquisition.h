@@ -73,6 +73,9 @@ class Keeping : public Operation {
   using Operation::Operation;
 
   void start(const Acquisition& lock, unsigned duration_ms);
+
+ private:
+  void finish_call(int error, lock_client* client) override;
 };
 
 }  // namespace liblock::ticket

@@ -57,7 +57,7 @@ class Operation {
  protected:
   // Makes the operation pending until a callback of this connection finishes it.
   void await_callback(std::shared_ptr<Connection> connection);
-  void finish_call(int error, lock_client* client);
+  virtual void finish_call(int error, lock_client* client);
   void* callback_argument() const;
   static void on_done(lock_client* client, int error, const lock_grant* grant, void* argument);
 

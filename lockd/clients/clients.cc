@@ -559,6 +559,7 @@ void Clients::recheck_waiting(Instant now) {
     if (slot.phase != SessionSlot::Phase::attached) continue;
     work += slot.open_requests() + replica_.table()->barriers().count_of(slot.id);
     requests_.tell_waiting(now, slot);
+    requests_.tell_stored(now, slot);
     barriers_.tell_all(now, slot);
   }
 }

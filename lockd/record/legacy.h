@@ -22,6 +22,9 @@ struct Legacy {
   // The uuid has just been generated, so no cluster with it has promised a long lease [safety rule
   // 91].
   bool new_uuid = false;
+
+  // The new cluster restores the minimum holds that this node has stored for the earlier one.
+  bool keeps_holds = false;
 };
 
 // The number of fencing tokens by which lost nodes may be ahead of a survivor's record.
@@ -33,6 +36,7 @@ inline Legacy recovered_legacy(const Record& old, const Legacy& assumed) {
   // tokens stayed below it.
   const bool follows_clock = old.set != nullptr && old.token_ceiling < assumed.token_ceiling;
   Legacy legacy;
+  legacy.keeps_holds = !MUTANT("recover_forgets_holds");
   legacy.token_ceiling =
       std::max(assumed.token_ceiling, follows_clock ? 0 : old.token_ceiling + kLostTokensMax);
   if (!MUTANT("recovery_skips_wait")) legacy.lease = std::max(assumed.lease, old.lease_max);

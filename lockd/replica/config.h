@@ -134,6 +134,15 @@ struct ReplicaConfig {
   // The time-out of a step of a barrier is ordered once more after this, if it has not come to be.
   Duration barrier_time_out_again = std::chrono::seconds(1);
 
+  // A request that begins or ends a minimum hold waits this long for a majority of the disks. That
+  // allows for two syncs of 2 s, and is less than a client waits by default.
+  Duration hold_store_timeout = std::chrono::milliseconds(4500);
+
+  // One write stores at most this many changes of holds, from 8 up to HoldLog::kChangesMax. A file
+  // is used at least up to this size.
+  std::size_t holds_per_write = 2048;
+  std::size_t hold_file_bytes_min = std::size_t{1} << 20;
+
   // Effects for local sessions held until they may be told. Above it submit() answers try_again.
   std::size_t held_effects_max = 16384;
 

@@ -2,6 +2,7 @@
 // read them.
 #pragma once
 
+#include <iterator>
 #include <optional>
 #include <set>
 #include <vector>
@@ -63,6 +64,12 @@ struct EpochState {
 
 // What every part of the replica can reach. The parts inherit it privately.
 struct ReplicaContext {
+  // Every holder may order a time-out. They speak one after another, so that usually one does.
+  Duration stagger() const {
+    const std::set<Processor>& holders = epoch_.active->holders;
+    return config_.expire_stagger * std::distance(holders.begin(), holders.find(self_));
+  }
+
   const ReplicaConfig& config_;
   const Processor self_;
   RingChannel& ring_;

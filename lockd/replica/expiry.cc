@@ -1,9 +1,7 @@
 #include "lockd/replica/expiry.h"
 
 #include <algorithm>
-#include <iterator>
 
-#include "base/check.h"
 #include "base/minimum_wait.h"
 #include "base/mutant.h"
 #include "base/slew.h"
@@ -48,8 +46,6 @@ void Expiry::on_effect(Instant now, Instant delivered, const Effect& effect) {
     start_barrier_clock(now, opened->key);
   } else if (const auto* over = std::get_if<BarrierEnded>(&effect)) {
     barrier_clocks_.stop(over->key);
-  } else if (const auto* changed = std::get_if<HoldChanged>(&effect)) {
-    reset_hold_timer(now, changed->hold);
   }
 }
 
@@ -65,7 +61,6 @@ base::Steps Expiry::update_waits() {
 base::Steps Expiry::restart(Instant now) {
   discards_.add(waits_);
   discards_.add(barrier_clocks_);
-  discards_.add(hold_timers_);
   is_drift_new_ = false;
   const State& table = epoch_.table->state;
   for (const auto& [id, session] : table.sessions()) {
@@ -78,10 +73,6 @@ base::Steps Expiry::restart(Instant now) {
   }
   for (const barrier::OpenStep& step : table.barriers().open_steps()) {
     barrier_clocks_.start(now, step);
-    co_yield 1;
-  }
-  for (const auto& [id, hold] : table.minimum_holds().all()) {
-    reset_hold_timer(now, id);
     co_yield 1;
   }
 }
@@ -104,7 +95,6 @@ base::Steps Expiry::on_loaded(Instant now) {
 void Expiry::order_due(Instant now) {
   expire_orphans(now);
   time_out_barriers(now);
-  tick_holds(now);
   end_cold(now);
 }
 
@@ -176,13 +166,6 @@ Duration Expiry::orphan_wait(const Mark& mark) const {
   return MUTANT("wait_ten_percent_short") ? wait * 9 / 10 - stagger() : wait;
 }
 
-// Every holder is a witness; they speak one after another, so that usually one does.
-Duration Expiry::stagger() const {
-  const auto rank =
-      std::distance(epoch_.active->holders.begin(), epoch_.active->holders.find(self_));
-  return config_.expire_stagger * rank;
-}
-
 void Expiry::expire_orphans(Instant now) {
   const std::size_t taken = waits_.taken();
   if (taken >= config_.housekeeping_under_way) {
@@ -221,36 +204,16 @@ void Expiry::start_barrier_clock(Instant now, barrier::OutcomeKey key) {
   barrier_clocks_.start(now, *step);
 }
 
-void Expiry::reset_hold_timer(Instant now, SessionId id) {
-  const MinimumHold* hold = epoch_.table->state.minimum_holds().find(id);
-  if (hold == nullptr) return hold_timers_.stop(id);
-  const std::chrono::milliseconds interval(hold->interval_milliseconds());
-  hold_timers_.set(id, now.boot + (MUTANT("hold_ends_early") ? interval / 2 : interval));
-}
-
-std::optional<Duration> Expiry::hold_left(Instant now, SessionId id) const {
-  const MinimumHold* hold =
-      epoch_.serving() ? epoch_.table->state.minimum_holds().find(id) : nullptr;
-  const std::optional<Duration> tick = hold_timers_.end_of(id);
-  if (hold == nullptr || !tick) return std::nullopt;
-  return std::max(Duration::zero(), *tick - now.boot) +
-         std::chrono::milliseconds(hold->milliseconds_left - hold->interval_milliseconds());
-}
-
-void Expiry::tick_holds(Instant now) {
-  for (const SessionId id : hold_timers_.take_due(now, stagger(), config_.barrier_time_out_again,
-                                                  config_.housekeeping_under_way)) {
-    const MinimumHold* hold = epoch_.table->state.minimum_holds().find(id);
-    CHECK(hold != nullptr);
-    ring_.send_command(HoldTick{id, hold->milliseconds_left});
-  }
+// The wait goes on until the holds are restored [safety rule 148].
+bool Expiry::awaits_cold_end() const {
+  const State& table = epoch_.table->state;
+  return cold_wait_ && cold_wait_->ring == table.cold() && !cold_end_sent_ &&
+         (!table.hold_storage().is_restoring() || MUTANT("cold_ends_before_holds"));
 }
 
 void Expiry::end_cold(Instant now) {
+  if (!awaits_cold_end()) return;
   const std::optional<RingId> cold = epoch_.table->state.cold();
-  if (!cold || !cold_wait_ || cold_wait_->ring != *cold || cold_end_sent_) {
-    return;
-  }
   const Instant since = MUTANT("cold_end_from_own_start") ? Instant{} : cold_wait_->since;
   if (cold == ended_cold_start_ ||
       base::elapsed_at_least(since, now) >= wait_for(cold_wait_->lease) + stagger()) {
@@ -263,11 +226,9 @@ std::optional<Duration> Expiry::next_timeout() const {
   std::optional<Duration> next;
   if (waits_.taken() < config_.housekeeping_under_way)
     next = waits_.next_due(ring_.now(), stagger());
-  for (const auto due : {barrier_clocks_.next_due(stagger()), hold_timers_.next_due(stagger())}) {
-    if (due) evs::earliest(next, std::max(ring_.now().boot, *due));
-  }
-  const std::optional<RingId> cold = epoch_.table->state.cold();
-  if (cold && cold_wait_ && cold_wait_->ring == *cold && !cold_end_sent_) {
+  if (const auto due = barrier_clocks_.next_due(stagger()))
+    evs::earliest(next, std::max(ring_.now().boot, *due));
+  if (awaits_cold_end()) {
     const base::MinimumWait wait(cold_wait_->since, wait_for(cold_wait_->lease) + stagger());
     evs::earliest(next, wait.due(ring_.now()));
   }

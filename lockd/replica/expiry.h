@@ -47,9 +47,6 @@ class Expiry : private ReplicaContext {
   // The cold start of this ring needs no wait [safety rule 117].
   void end_cold_wait(const RingId& ring) { ended_cold_start_ = ring; }
 
-  // See Replica::hold_left().
-  std::optional<Duration> hold_left(Instant now, SessionId id) const;
-
   // W for this lease, with the largest clock drift in the cluster [safety rule 81].
   Duration wait_for(Duration lease) const { return config_.wait_for(lease, drift_ppm_); }
 
@@ -69,17 +66,14 @@ class Expiry : private ReplicaContext {
   void freeze(Instant now, const Mark& mark);
   void restart_wait(Instant now, const Mark& mark);
   void start_barrier_clock(Instant now, barrier::OutcomeKey key);
-  void reset_hold_timer(Instant now, SessionId id);
   void expire_orphans(Instant now);
   void time_out_barriers(Instant now);
-  void tick_holds(Instant now);
+  bool awaits_cold_end() const;
   void end_cold(Instant now);
   Duration orphan_wait(const Mark& mark) const;
-  Duration stagger() const;
 
   OrphanWaits waits_;
   BarrierClocks barrier_clocks_;
-  Timers<SessionId> hold_timers_;
   std::optional<ColdWait> cold_wait_;
   bool cold_end_sent_ = false;
   std::optional<RingId> ended_cold_start_;

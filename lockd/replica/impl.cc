@@ -26,7 +26,7 @@ void Replica::Impl::handle_event(Instant now, evs::Event&& event, Instant delive
   }
   ring_.set_time(now);
   work_.finish();
-  delivered_ = delivered;
+  ring_.set_delivered(delivered);
   may_tell_ = false;
   if (auto* change = std::get_if<evs::ConfigurationChange>(&event)) {
     on_configuration(std::move(*change));
@@ -57,6 +57,9 @@ void Replica::Impl::on_configuration(evs::ConfigurationChange&& change) {
   if (stopping_) stopping_->begin_ring();
   own_.send_unapplied_again();
   expiry_.begin_ring();
+  hold_timers_.begin_ring();
+  hold_keeper_.begin_ring();
+  restoration_.begin_ring();
   members_.begin_ring();
   announcements_.begin_ring();
 }
@@ -99,6 +102,8 @@ void Replica::Impl::dispatch([[maybe_unused]] Instant now, const Processor& orig
     transfer_.on(origin, std::forward<Message>(message));
   } else if constexpr (requires { checks_.on(origin, Message{}); }) {
     checks_.on(origin, std::forward<Message>(message));
+  } else if constexpr (requires { restoration_.on(origin, Message{}); }) {
+    restoration_.on(origin, std::forward<Message>(message));
   } else {
     on(now, origin, std::forward<Message>(message));
   }
@@ -147,6 +152,8 @@ void Replica::Impl::confirm_epoch() {
   announcements_.on_epoch_confirmed();
   if (epoch_.follows()) {
     ++table_version_;
+    restoration_.on_epoch_confirmed();
+    if (transfer_.is_serving()) hold_timers_.begin_passing();
   } else {
     // A RESUME that only this node's old table has applied would otherwise wait for READY.
     if (renews_early()) own_.send_all_again();
@@ -166,6 +173,18 @@ void Replica::Impl::handle_record_written(Instant now, std::uint64_t id, bool ok
   if (keeper_.written(id, ok)) {
     after_written();
   }
+}
+
+// Only what may be reported is certain to be in every later table [safety rule 147].
+std::optional<HoldWrite> Replica::Impl::poll_hold_write() {
+  if (!may_tell_ || !epoch_.serving() || work_.is_busy()) return std::nullopt;
+  return hold_keeper_.poll_write(ceiling_.value());
+}
+
+void Replica::Impl::handle_holds_written(Instant now) {
+  ring_.set_time(now);
+  hold_keeper_.on_written();
+  keep_house(now);
 }
 
 // Says what the durable record proves, to those who wait for it; only while its ring stands
@@ -219,6 +238,8 @@ std::optional<base::Buffer> Replica::Impl::poll_multicast(std::size_t room) {
     return message;
   }
   if (std::optional<base::Buffer> check = checks_.poll_message(room)) return check;
+  if (std::optional<base::Buffer> holds = restoration_.poll_message(room)) return holds;
+  if (hold_timers_.is_passing()) return hold_timers_.poll_message(room);
   if (std::optional<Chunk> chunk = epoch_.table && !work_.is_busy()
                                        ? transfer_.poll_chunk(room, epoch_.table->state)
                                        : std::nullopt) {
@@ -255,6 +276,10 @@ void Replica::Impl::keep_house(Instant now) {
     return;
   }
   expiry_.order_due(now);
+  if (!work_.is_busy()) {
+    hold_timers_.order_due(now);
+    hold_keeper_.keep_house(now);
+  }
   activation_.lower_recorded_lease();
   members_.share_format_hold();
   if (epoch_.active->server == self_) {
@@ -285,6 +310,7 @@ void Replica::Impl::handle_timeout(Instant now) {
   activation_.handle_timeout(now);
   test_disks(now);
   transfer_.replay_some();
+  if (epoch_.serving() && !work_.is_busy()) hold_keeper_.continue_comparing();
   keep_house(now);
 }
 
@@ -295,7 +321,10 @@ std::optional<Duration> Replica::Impl::next_timeout() const {
   if (transfer_.is_replaying()) return ring_.now().boot;
   std::optional<Duration> next = activation_.next_timeout();
   if (stopping_) evs::earliest(next, stopping_->next_timeout());
-  if (epoch_.serving()) evs::earliest(next, expiry_.next_timeout());
+  if (!epoch_.serving()) return next;
+  for (const auto& due :
+       {expiry_.next_timeout(), hold_timers_.next_timeout(), hold_keeper_.next_timeout()})
+    evs::earliest(next, due);
   return next;
 }
 

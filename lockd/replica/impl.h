@@ -9,6 +9,9 @@
 #include "lockd/replica/digest_watch.h"
 #include "lockd/replica/expiry.h"
 #include "lockd/replica/held_effects.h"
+#include "lockd/replica/hold_keeper.h"
+#include "lockd/replica/hold_restoration.h"
+#include "lockd/replica/hold_timers.h"
 #include "lockd/replica/orderly_stop.h"
 #include "lockd/replica/own_commands.h"
 #include "lockd/replica/ring_members.h"
@@ -28,6 +31,8 @@ class Replica::Impl {
   void handle_event(Instant now, evs::Event&& event, Instant delivered);
   void handle_evidence(Instant now, const evs::TokenEvidence* evidence);
   void handle_record_written(Instant now, std::uint64_t id, bool ok);
+  std::optional<HoldWrite> poll_hold_write();
+  void handle_holds_written(Instant now);
   void handle_timeout(Instant now);
   std::optional<Duration> next_timeout() const;
   base::Result<void, SubmitError> submit(Instant now, const Command::Body& body);
@@ -81,6 +86,7 @@ class Replica::Impl {
   base::Steps continue_table(Instant now, evs::Delivery delivery, Activate activate);
   base::Steps apply_presence(Instant now, evs::Delivery delivery, Command command);
   void adopt_staging(Instant now);
+  base::Steps start_timers(Instant now, HoldEnds hold_ends);
   void step(bool digest_due);
   void take_effects(Instant now, Effects&& effects, std::uint64_t command);
   bool take_effect(Instant now, Effect&& effect, std::uint64_t command);
@@ -108,6 +114,9 @@ class Replica::Impl {
   StopAnnouncements announcements_{context_, activation_, members_};
   std::optional<OrderlyStop> stopping_;
   Expiry expiry_{context_};
+  HoldTimers hold_timers_{context_};
+  HoldKeeper hold_keeper_{context_, keeper_, hold_timers_};
+  HoldRestoration restoration_{context_, hold_keeper_.log()};
   TableReports reports_{context_};
   SessionChecks checks_{context_};
   TableTransfer transfer_;
@@ -115,7 +124,6 @@ class Replica::Impl {
   ReplicaObserver* observer_ = nullptr;
   TableWatcher* watcher_ = nullptr;
   const evs::Delivery* delivering_ = nullptr;  // During its handler.
-  Instant delivered_;                          // When the ring delivered it.
   bool ring_ended_ = false;
   std::uint64_t table_version_ = 0;
   DigestWatch digest_watch_;

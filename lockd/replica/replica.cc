@@ -1,5 +1,6 @@
 #include "lockd/replica/replica.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "lockd/replica/impl.h"
@@ -35,6 +36,16 @@ void Replica::handle_evidence(Instant now, const evs::TokenEvidence* evidence) {
 }
 void Replica::handle_record_written(Instant now, std::uint64_t id, bool ok) {
   impl_->handle_record_written(now, id, ok);
+}
+DamagedHoldFiles Replica::read_holds(Instant now, const HoldFileContents& files) {
+  impl_->ring_.set_time(now);
+  return impl_->hold_keeper_.read(files);
+}
+std::optional<HoldWrite> Replica::poll_hold_write() {
+  return impl_->poll_hold_write();
+}
+void Replica::handle_holds_written(Instant now) {
+  impl_->handle_holds_written(now);
 }
 void Replica::handle_timeout(Instant now) {
   impl_->handle_timeout(now);
@@ -114,7 +125,9 @@ Duration Replica::promises_last(std::optional<SessionId> session) const {
   return impl_->expiry_.promises_last(session);
 }
 std::optional<Duration> Replica::hold_left(Instant now, SessionId id) const {
-  return impl_->expiry_.hold_left(now, id);
+  if (!impl_->epoch_.serving()) return std::nullopt;
+  return impl_->hold_timers_.end_of(id).transform(
+      [&](Duration end) { return std::max(Duration::zero(), end - now.boot); });
 }
 std::optional<Duration> Replica::wait_left(Instant now, SessionId session) const {
   return impl_->expiry_.wait_left(now, session);

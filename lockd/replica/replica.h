@@ -4,9 +4,9 @@
 // The rules are those of docs/internals/safety.md.
 //
 // After each input to the ring the driver (1) hands over every event that Node::poll_event()
-// yields, (2) calls handle_evidence(), (3) drains poll_multicast(), poll_record_write() and
-// poll_effect(), and asks next_timeout() again. Not thread-safe; nothing blocks; nothing calls
-// out.
+// yields, (2) calls handle_evidence(), (3) drains poll_multicast(), poll_record_write(),
+// poll_hold_write() and poll_effect(), and asks next_timeout() again. Not thread-safe; nothing
+// blocks; nothing calls out.
 #pragma once
 
 #include <cstdint>
@@ -29,6 +29,7 @@
 #include "lockd/record/record_keeper.h"
 #include "lockd/replica/config.h"
 #include "lockd/replica/discards.h"
+#include "lockd/replica/hold_files.h"
 #include "lockd/replica/ring_message.h"
 #include "lockd/replica/table_report.h"
 #include "lockd/state/command.h"
@@ -212,13 +213,21 @@ class Replica {
   // first. While not, the lease is not renewed, and so runs out.
   void set_clocks_agree(bool agree);
 
-  // Only the choice of fencing tokens depends on the wall clock. Call this before the first event,
-  // and whenever the clock may have been set.
+  // Only the choice of fencing tokens and stored holds depend on the wall clock. Call this before
+  // the first event, and whenever the clock may have been set.
   void set_wall_clock(Instant now, base::WallTime time);
 
   // There is never more than one under way. The write with this id is durable, or has failed for
   // good.
   void handle_record_written(Instant now, std::uint64_t id, bool ok);
+
+  // The driver passes the files of the minimum holds once, after set_wall_clock() and before the
+  // first event. Their contents must be durable.
+  DamagedHoldFiles read_holds(Instant now, const HoldFileContents& files);
+
+  // At most one write is under way, beside that of the record.
+  std::optional<HoldWrite> poll_hold_write();
+  void handle_holds_written(Instant now);
 
   // To be called when next_timeout() is reached; calling it early is harmless.
   void handle_timeout(Instant now);
@@ -295,8 +304,7 @@ class Replica {
   // node that has loaded the table since that renewal notices it too late.
   bool is_overdue(Instant now, SessionId session) const;
 
-  // The time until this minimum hold ends, or nothing without a quorum. A node that has just loaded
-  // the table overestimates it by up to one interval (lockd/state/minimum_holds.h).
+  // The time until this minimum hold ends, or nothing without a quorum.
   std::optional<base::Duration> hold_left(Instant now, SessionId id) const;
 
   // The time until this session expires. Only an orphan, an HTTP session and a failure have one,

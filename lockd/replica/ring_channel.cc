@@ -32,8 +32,8 @@ void RingChannel::send(RingMessage::Body body) {
   }
 }
 
-void RingChannel::send_command(Command::Body body) {
-  send(Ordered{0, Command{regular_.id, std::move(body), second(now_)}});
+Ordered RingChannel::ordered(Command::Body body) const {
+  return {0, Command{regular_.id, std::move(body), second(now_)}};
 }
 
 std::uint32_t RingChannel::second(Instant now) const {
@@ -46,8 +46,12 @@ void RingChannel::set_wall_clock(Instant now, base::WallTime time) {
   wall_at_boot_ = time - std::chrono::floor<base::WallTime>(now.boot);
 }
 
+base::WallTime RingChannel::wall_time(Instant now) const {
+  return wall_at_boot_ + std::chrono::floor<base::WallTime>(now.boot);
+}
+
 std::uint64_t RingChannel::clock_ceiling(Instant now) const {
-  return config_.token_clock.ceiling(wall_at_boot_ + std::chrono::floor<base::WallTime>(now.boot));
+  return config_.token_clock.ceiling(wall_time(now));
 }
 
 void RingChannel::stop(std::string reason) {

@@ -6,6 +6,7 @@
 #include <deque>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "evs/event.h"
 #include "lockd/replica/config.h"
@@ -22,11 +23,16 @@ class RingChannel {
   void set_time(Instant now) { now_ = now; }
   Instant now() const { return now_; }
 
+  // When the ring delivered the event that is being handled.
+  void set_delivered(Instant delivered) { delivered_ = delivered; }
+  Instant delivered() const { return delivered_; }
+
   // Seconds since 1970, for display only.
   std::uint32_t second(Instant now) const;
 
   // The clock's ceiling for fencing tokens is 0 while the wall clock is unknown or implausible.
   void set_wall_clock(Instant now, base::WallTime time);
+  base::WallTime wall_time(Instant now) const;
   std::uint64_t clock_ceiling(Instant now) const;
 
   void on_change(evs::ConfigurationChange&& change);
@@ -40,7 +46,8 @@ class RingChannel {
   const RingStamps& stamps() const { return stamps_; }
 
   void send(RingMessage::Body body);
-  void send_command(Command::Body body);
+  void send_command(Command::Body body) { send(ordered(std::move(body))); }
+  Ordered ordered(Command::Body body) const;
   bool has_messages() const { return !control_.empty(); }
   std::optional<base::Buffer> poll_message(std::size_t room);
 
@@ -51,6 +58,7 @@ class RingChannel {
  private:
   const ReplicaConfig& config_;
   Instant now_;
+  Instant delivered_;
   base::WallTime wall_at_boot_{0};
   evs::Configuration configuration_;  // The last one that was announced.
   evs::Configuration regular_;

@@ -128,7 +128,7 @@ SetsClaim RingMembers::sets_claim() const {
   claim.holds_off = listened_;
   if (epoch_.table) {
     claim.labelled = epoch_.table->attempt;
-    claim.wanted = epoch_.table->state.membership()->wanted;
+    claim.wanted = epoch_.table->state.next_members();
   }
   return claim;
 }
@@ -323,8 +323,7 @@ bool RingMembers::wants_another_ring() const {
   if (!epoch_.serving()) return false;
   if (advertised_format_ != format_to_advertise() && !MUTANT("format_hold_change_unannounced"))
     return true;
-  return epoch_.table->state.membership()->wanted != nullptr &&
-         *epoch_.active->holders.begin() == self_;
+  return epoch_.table->state.next_members() != nullptr && *epoch_.active->holders.begin() == self_;
 }
 
 // What needs no person: a member that has joined gets its vote, and the format rises [safety rule

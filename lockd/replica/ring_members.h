@@ -24,6 +24,7 @@ class RingMembers : private ReplicaContext {
   void after_written();
   void on(const Processor& origin, Confirmed&& m);
   void change_by_itself();
+  void allow_another_change() { change_sent_ = false; }  // The table may have dropped the last one.
   bool poll_new_ring();
 
   // See Replica::set_format_hold().

@@ -33,6 +33,10 @@ enum class MessageKind : std::uint8_t {
   end_table_wait,
   check_sessions,
   check_result,
+  hold_claim,
+  collect_holds,
+  stored_hold_times,
+  hold_times,
 };
 
 // Of member sets that an exchange may name: those of a record, and what a table wants.
@@ -478,6 +482,40 @@ CheckResult read_check_result(ByteReader& in) {
   return m;
 }
 
+void write_body(ByteWriter& out, base::Buffer& /*buffer*/, const HoldClaim& m) {
+  out.u8(static_cast<std::uint8_t>(MessageKind::hold_claim));
+  out.u64(m.version);
+}
+
+void write_body(ByteWriter& out, base::Buffer& /*buffer*/, const CollectHolds& /*m*/) {
+  out.u8(static_cast<std::uint8_t>(MessageKind::collect_holds));
+}
+
+void write_times(ByteWriter& out, const std::vector<HoldTime>& times) {
+  out.u16(static_cast<std::uint16_t>(times.size()));
+  for (const HoldTime& time : times) {
+    out.u64(base::value(time.hold));
+    out.u32(time.milliseconds_left);
+  }
+}
+
+std::vector<HoldTime> read_times(ByteReader& in) {
+  std::vector<HoldTime> times(in.count16(kHoldTimesMax));
+  for (HoldTime& time : times) time = {SessionId{in.u64()}, in.count32(KeepLock::kMillisecondsMax)};
+  return times;
+}
+
+void write_body(ByteWriter& out, base::Buffer& /*buffer*/, const StoredHoldTimes& m) {
+  out.u8(static_cast<std::uint8_t>(MessageKind::stored_hold_times));
+  write_times(out, m.times);
+  write_flag(out, m.is_last);
+}
+
+void write_body(ByteWriter& out, base::Buffer& /*buffer*/, const HoldTimes& m) {
+  out.u8(static_cast<std::uint8_t>(MessageKind::hold_times));
+  write_times(out, m.times);
+}
+
 std::optional<RingMessage::Body> read_body(const RingId& ring, ByteReader& in) {
   switch (static_cast<MessageKind>(in.u8())) {
     case MessageKind::exchange:
@@ -516,6 +554,14 @@ std::optional<RingMessage::Body> read_body(const RingId& ring, ByteReader& in) {
       return read_check_sessions(in);
     case MessageKind::check_result:
       return read_check_result(in);
+    case MessageKind::hold_claim:
+      return HoldClaim{in.u64()};
+    case MessageKind::collect_holds:
+      return CollectHolds{};
+    case MessageKind::stored_hold_times:
+      return StoredHoldTimes{read_times(in), read_flag(in)};
+    case MessageKind::hold_times:
+      return HoldTimes{read_times(in)};
   }
   return std::nullopt;
 }

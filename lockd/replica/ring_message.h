@@ -231,10 +231,38 @@ struct CheckResult {
   std::vector<CheckedSession> sessions;
 };
 
+// Precedes the EXCHANGE of a node that has ever stored minimum holds.
+struct HoldClaim {
+  std::uint64_t version = 0;
+};
+
+// The sender's table waits for the holds on the members' disks [safety rule 148].
+struct CollectHolds {};
+
+constexpr std::size_t kHoldTimesMax = 1024;
+constexpr std::size_t kHoldMessageBytesMax = 16 * 1024;  // This covers RestoreHolds too.
+
+struct HoldTime {
+  SessionId hold{};
+  std::uint32_t milliseconds_left = 0;
+};
+
+// A part of the answer to CollectHolds.
+struct StoredHoldTimes {
+  std::vector<HoldTime> times;
+  bool is_last = false;
+};
+
+// The server of a snapshot has this much time left for these holds [safety rule 149].
+struct HoldTimes {
+  std::vector<HoldTime> times;
+};
+
 struct RingMessage {
   using Body = std::variant<Exchange, Persisted, Activate, Ordered, Want, Snapshot, Chunk, Ready,
                             DigestVote, Raise, Raised, ExchangeWithSets, Confirmed, ClockClaim,
-                            OriginClaim, EndTableWait, CheckSessions, CheckResult>;
+                            OriginClaim, EndTableWait, CheckSessions, CheckResult, HoldClaim,
+                            CollectHolds, StoredHoldTimes, HoldTimes>;
 
   RingId ring;
   Body body;

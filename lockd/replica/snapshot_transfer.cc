@@ -94,9 +94,9 @@ Staging::Staging(const SnapshotId& id, Lineage lineage, const ReplicaConfig& con
   loader_.emplace(config.state_limits);
 }
 
-bool Staging::log(const evs::Delivery& delivery) {
+bool Staging::log(const evs::Delivery& delivery, base::Duration delivered) {
   if (complete()) {
-    replay(delivery);
+    replay(delivery, delivered);
     return true;
   }
   if (MUTANT("log_after_snapshot_lost")) return true;
@@ -104,7 +104,7 @@ bool Staging::log(const evs::Delivery& delivery) {
   if (log_bytes_ > config_.staging_log_bytes_max + offset_) {
     return false;
   }
-  log_.push_back(delivery);
+  log_.emplace_back(delivery, delivered);
   if (!work_.is_busy()) replay_some(kChangesPerDelivery);
   return true;
 }
@@ -137,10 +137,10 @@ base::Steps Staging::load() {
 void Staging::replay_some(std::size_t changes) {
   if (work_.is_busy()) return void(work_.run(config_.records_per_step));
   for (std::size_t changed = 0; changed < changes && replaying() && !work_.is_busy();) {
-    const evs::Delivery delivery = std::move(log_.front());
+    const auto [delivery, delivered] = std::move(log_.front());
     log_.pop_front();
     log_bytes_ -= delivery.payload.size();
-    changed += replay(delivery);
+    changed += replay(delivery, delivered);
   }
 }
 
@@ -149,7 +149,7 @@ bool Staging::complete() const {
 }
 
 // How much it was: 1 for itself, and what it changed.
-std::size_t Staging::replay(const evs::Delivery& delivery) {
+std::size_t Staging::replay(const evs::Delivery& delivery, base::Duration delivered) {
   std::optional<RingMessage> message = decode_ring_message(delivery.payload);
   CHECK(message.has_value());  // It was decoded when it was delivered.
   if (auto* activate = std::get_if<Activate>(&message->body)) {
@@ -163,6 +163,11 @@ std::size_t Staging::replay(const evs::Delivery& delivery) {
   }
   Effects nobody_is_told;
   state_->apply(delivery.sender, command, nobody_is_told);
+  for (const Effect& effect : nobody_is_told) {
+    const auto* changed = std::get_if<HoldChanged>(&effect);
+    if (changed != nullptr && !MUTANT("replayed_hold_counts_from_ready"))
+      hold_ends_.follow(*state_, changed->hold, delivered);
+  }
   replayed_(delivery, *state_, nobody_is_told);
   return 1 + nobody_is_told.size() + state_->changes().size();
 }
@@ -190,6 +195,9 @@ base::Steps apply_activate(RingId ring, const Activate& activate, State& state, 
   co_yield base::elements_of(state.apply_departures(ring, activate.departures, effects, absent));
   state.begin_membership(activate.set, activate.reads);
   state.set_lease_terms(activate.leases);
+  if (activate.is_restart && !state.minimum_holds().all().empty() &&
+      !MUTANT("saved_holds_begin_again"))
+    state.begin_restoring_holds();
 }
 
 }  // namespace lockd

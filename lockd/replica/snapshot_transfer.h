@@ -8,11 +8,13 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <utility>
 
 #include "base/bytes.h"
 #include "base/steps.h"
 #include "evs/event.h"
 #include "lockd/replica/config.h"
+#include "lockd/replica/hold_ends.h"
 #include "lockd/replica/lineage.h"
 #include "lockd/replica/ring_message.h"
 #include "lockd/state/image_loader.h"
@@ -84,7 +86,7 @@ class Staging {
   // What the order brings after the SNAPSHOT: the delivery of a command or of an ACTIVATE. Replays
   // it at once if nothing is before it, otherwise a few of those that are, so that they grow fewer.
   // False if the log is full: the staging is of no use any more.
-  bool log(const evs::Delivery& delivery);
+  bool log(const evs::Delivery& delivery, base::Duration delivered);
 
   // A chunk that does not continue what is here is ignored.
   void add(const Chunk& chunk);
@@ -114,8 +116,11 @@ class Staging {
   // The table, when READY was delivered.
   State take();
 
+  // What the server and the replayed commands have said about the minimum holds.
+  HoldEnds& hold_ends() { return hold_ends_; }
+
  private:
-  std::size_t replay(const evs::Delivery& delivery);
+  std::size_t replay(const evs::Delivery& delivery, base::Duration delivered);
   base::Steps replay_activate(evs::Delivery delivery, Activate activate);
   base::Steps replay_presence(evs::Delivery delivery, Command command);
   base::Steps load();
@@ -128,7 +133,8 @@ class Staging {
   std::uint64_t offset_ = 0;
   std::uint64_t image_digest_ = 0;
   std::size_t log_bytes_ = 0;
-  std::deque<evs::Delivery> log_;
+  std::deque<std::pair<evs::Delivery, base::Duration>> log_;
+  HoldEnds hold_ends_;
   std::optional<State> state_;
   bool has_all_chunks_ = false;
   bool broken_ = false;

@@ -35,6 +35,9 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
     state.start_cold(ring_.regular().id, activate.token_base, activate.cold_lease);
     state.begin_membership(activate.set, activate.reads);
     state.set_lease_terms(activate.leases);
+    if (restoration_.has_claims() && !MUTANT("cold_start_forgets_holds"))
+      state.begin_restoring_holds();
+    base::finish(hold_timers_.restart(now));
     transfer_.stop_loading();
     ++statistics_.cold_starts;
     discard_effects();
@@ -75,7 +78,7 @@ base::Steps Replica::Impl::continue_table(Instant now, evs::Delivery delivery, A
   if (ring_.in_transition()) held_.delay();
   if (std::exchange(epoch_.table->is_saved, false)) {
     ++statistics_.saved_tables_used;
-    co_yield base::elements_of(expiry_.on_loaded(now));
+    co_yield base::elements_of(start_timers(now, {}));
     MUTATE("downtime_counts_as_wait", expiry_.plant_expired_waits());
   }
   co_yield base::elements_of(expiry_.update_waits());
@@ -93,7 +96,11 @@ void Replica::Impl::discard_effects() {
 
 // Returns whether the effect is for this daemon.
 bool Replica::Impl::take_effect(Instant now, Effect&& effect, std::uint64_t command) {
-  expiry_.on_effect(now, delivered_, effect);
+  expiry_.on_effect(now, ring_.delivered(), effect);
+  if (const auto* changed = std::get_if<HoldChanged>(&effect)) {
+    hold_timers_.on_change(ring_.delivered(), changed->hold);
+    hold_keeper_.on_change(changed->hold);
+  }
   reports_.on_effect(effect);
   if (const auto* changed = std::get_if<HttpChanged>(&effect))
     changed_http_sessions_.push_back(changed->id);
@@ -127,6 +134,7 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ordered&& m) {
   if (std::holds_alternative<Purge>(m.command.body)) {
     epoch_.active->purge_sent = false;
   }
+  if (std::holds_alternative<HoldsOverdue>(m.command.body)) members_.allow_another_change();
   if (epoch_.follows()) {
     ++statistics_.applied;
     statistics_.applied_in_transition += ring_.in_transition() ? 1 : 0;
@@ -209,7 +217,10 @@ void Replica::Impl::note_applied(const evs::Delivery& delivery, const State& sta
 void Replica::Impl::on(Instant, const Processor& origin, Snapshot&& m) {
   if (!epoch_.active || origin != epoch_.active->server) return;
   transfer_.on_snapshot(origin, m);
-  if (epoch_.follows() && origin == self_) begin_work(transfer_.freeze(epoch_.table->state));
+  if (epoch_.follows() && origin == self_) {
+    hold_timers_.begin_passing();
+    begin_work(transfer_.freeze(epoch_.table->state));
+  }
   step(true);
 }
 
@@ -234,15 +245,21 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ready&& m) {
 void Replica::Impl::adopt_staging(Instant now) {
   checks_.discard();
   discards_.add(epoch_.table);
+  HoldEnds hold_ends = transfer_.take_hold_ends();
   epoch_.table.emplace(transfer_.take_table(activation_.last_attempt()));
   epoch_.table->origin = activation_.choice()->origin;
   discard_effects();
-  begin_work(expiry_.on_loaded(now));
+  begin_work(start_timers(now, std::move(hold_ends)));
   if (watcher_ != nullptr) watcher_->replaced(epoch_.table->state);
   ++statistics_.snapshots_loaded;
   if (epoch_.serving()) {
     ++table_version_;
   }
+}
+
+base::Steps Replica::Impl::start_timers(Instant now, HoldEnds hold_ends) {
+  co_yield base::elements_of(expiry_.on_loaded(now));
+  co_yield base::elements_of(hold_timers_.restart(now, std::move(hold_ends)));
 }
 
 // Safety rules 3 and 47: the command was delivered in an active epoch, and at the last evidence,

@@ -129,7 +129,7 @@ base::Steps TableTransfer::finish_replay() {
 // What is being delivered, in the log of the snapshot that loads. It may be what completes it.
 bool TableTransfer::log_in_staging(const evs::Delivery& delivery) {
   const bool was_complete = staging_->complete();
-  if (!staging_->log(delivery)) {
+  if (!staging_->log(delivery, ring_.delivered().boot)) {
     return false;
   }
   review_staging(was_complete);
@@ -153,6 +153,12 @@ void TableTransfer::on(const Processor& origin, Chunk&& m) {
   const bool was_complete = staging_->complete();
   staging_->add(m);
   review_staging(was_complete);
+}
+
+void TableTransfer::on(const Processor& origin, HoldTimes&& m) {
+  if (!epoch_.active || origin != epoch_.active->server || !staging_) return;
+  for (const HoldTime& time : m.times)
+    staging_->hold_ends().limit(time.hold, ring_.delivered().boot, time.milliseconds_left);
 }
 
 // A bounded part of what the order brought while the image came. Not in a transition, which is

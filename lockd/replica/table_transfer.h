@@ -22,6 +22,7 @@ class TableTransfer : private ReplicaContext {
   void on_configuration();
   void on(const Processor& origin, Want&& m);
   void on(const Processor& origin, Chunk&& m);
+  void on(const Processor& origin, HoldTimes&& m);
   void on_snapshot(const Processor& origin, const Snapshot& m);
 
   // Every member counts the commands that the newcomers have to log, and sends none of its own
@@ -37,6 +38,7 @@ class TableTransfer : private ReplicaContext {
   std::optional<Chunk> poll_chunk(std::size_t room, State& state);
   [[nodiscard]] base::Steps freeze(State& state);
   bool contradicts(const Ready& ready) const;
+  bool is_serving() const { return server_.has_value(); }
   void stop_serving() { server_.reset(); }
 
   // Loading, at a node that does not follow the epoch yet.
@@ -51,6 +53,7 @@ class TableTransfer : private ReplicaContext {
   bool is_complete() const { return staging_ && staging_->complete(); }
   [[nodiscard]] base::Steps finish_replay();
 
+  HoldEnds take_hold_ends() { return std::move(staging_->hold_ends()); }
   EpochState::Table take_table(const Attempt& attempt);
   void stop_loading() {
     if (staging_) discards_.add(staging_);

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/os/wall_clock.h"
 #include "liblock/api/descriptor.h"
+#include "lockd/shell/disk/hold_store.h"
 #include "lockd/shell/disk/record_file.h"
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/log/log.h"
@@ -95,6 +96,7 @@ base::Result<std::string, std::string> initialize(const std::string& state_dir,
   const bool founds = role == RecordRole::voter;
   if (error == 0) error = set_marker(unconfirmed_path(state_dir), founds && legacy.may_be_running);
   if (error == 0) error = set_marker(new_uuid_path(state_dir), founds && legacy.new_uuid);
+  if (error == 0 && !legacy.keeps_holds) error = HoldStore(state_dir).remove();
   if (error == 0) error = RecordStore::create(state_dir, record);
   if (error != 0) {
     return base::error("voting record " + path + " cannot be created: " + reason(error) +

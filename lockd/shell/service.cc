@@ -207,6 +207,7 @@ void Service::serve(Instant now) {
   if (agents_ != nullptr && daemon_->has_dismissed_clients()) agents_->stop();
   if (daemon_->waits_for_readers()) pump(now);
   write_record();
+  write_holds();
   steward_->attend(now);
   follow_members();
   write_events();
@@ -374,17 +375,32 @@ void Service::write_events() {
 }
 
 void Service::write_record() {
-  if (auto write = daemon_->poll_record_write()) writer_.write(std::move(*write));
+  auto write = daemon_->poll_record_write();
+  if (!write) return;
+  writer_.write([this, record = std::move(write->record)] { return record_.write(record); },
+                [this, id = write->id](bool durable) {
+                  daemon_->handle_record_written(base::read_clocks(), id, durable);
+                  unsettled_ = true;
+                  stop_loop_if_done();
+                });
 }
 
-void Service::on_record(std::uint64_t id, bool durable) {
-  daemon_->handle_record_written(base::read_clocks(), id, durable);
-  unsettled_ = true;
-  stop_loop_if_done();
+// A passive node would be late to report its write, and a program waits for that.
+void Service::write_holds() {
+  auto write = daemon_->poll_hold_write();
+  if (!write) return;
+  hold_writer_.write([this, write = std::move(*write)] { return hold_store_->write(write); },
+                     [this](bool durable) {
+                       if (durable && !ended_) daemon_->handle_holds_written(base::read_clocks());
+                       unsettled_ = true;
+                       stop_loop_if_done();
+                     });
+  note_client_traffic();
 }
 
 void Service::watch_disk(Instant now) {
-  probe_->attend(now.boot, writer_.writing_for(now.boot));
+  probe_->attend(now.boot,
+                 std::max(writer_.writing_for(now.boot), hold_writer_.writing_for(now.boot)));
   slow_disks_->attend(now, probe_->sync_time());
 }
 
@@ -460,6 +476,7 @@ void Service::end() {
   clients_.reset();
   agents_.reset();
   writer_.give_up();
+  hold_writer_.give_up();
   stop_loop_if_done();
 }
 
@@ -476,7 +493,7 @@ void Service::stop_loop_if_done() {
   if (writer_.busy()) return;
   if (saved_table_->is_enabled() && !std::exchange(saved_, true))
     saved_table_->store(daemon_->replica());
-  if (!probe_->busy()) uv_stop(&loop_);
+  if (!probe_->busy() && !hold_writer_.busy()) uv_stop(&loop_);
 }
 
 }  // namespace lockd

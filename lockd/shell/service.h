@@ -26,6 +26,7 @@
 #include "lockd/shell/config.h"
 #include "lockd/shell/disk/disk_probe.h"
 #include "lockd/shell/disk/disk_writer.h"
+#include "lockd/shell/disk/hold_store.h"
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/disk/ring_log_file.h"
 #include "lockd/shell/disk/saved_table_file.h"
@@ -150,7 +151,7 @@ class Service : private evs::net::Member::Listener,
   void flush();
   void write_events();
   void write_record();
-  void on_record(std::uint64_t id, bool durable);
+  void write_holds();
   void write_trace();
   void write_tree();
   void watch_disk(Instant now);
@@ -164,7 +165,15 @@ class Service : private evs::net::Member::Listener,
   Log& log_;
   EvsTrace* trace_;  // Null: nothing is recorded.
   RefusalLog refusals_;
-  DiskWriter writer_;
+  DiskWriter writer_{
+      loop_,
+      log_,
+      {"cannot write the voting record; retrying", "voting record written after retrying"}};
+
+  // A slow write of holds must not delay the record, on which the leases depend.
+  DiskWriter hold_writer_{
+      loop_, log_, {"cannot store minimum holds; retrying", "minimum holds stored after retrying"}};
+  std::optional<HoldStore> hold_store_;
   std::optional<DiskProbe> probe_;
   std::optional<RingAddresses> addresses_;
   std::unique_ptr<evs::net::Member> member_;

@@ -118,8 +118,6 @@ Service::Service(uv_loop_t& loop, RecordStore& record, Log& log, EvsTrace* trace
       log_(log),
       trace_(trace),
       refusals_(log),
-      writer_(loop, record, log,
-              [this](std::uint64_t id, bool durable) { on_record(id, durable); }),
       prepare_(new uv_prepare_t),
       timer_(new uv_timer_t) {
   CHECK(uv_prepare_init(&loop_, prepare_) == 0);
@@ -241,6 +239,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
     if (reload_failed_) counters.push_back({"reload_failed", 1});
     if (probe_->is_failing()) counters.push_back({"disk_probe_failing", 1});
     counters.push_back({"disk_probes_failed", probe_->failures()});
+    if (hold_writer_.is_failing()) counters.push_back({"disk_holds_failing", 1});
     if (holds_format()) counters.push_back({"format_held", 1});
     if (members_ != nullptr && members_->settings.holds_format)
       counters.push_back({"format_held_by_cluster", 1});
@@ -263,6 +262,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
     if (agents_ != nullptr) agents_->add_counters(counters);
     add_counters(*member_, counters);
     counters.push_back({"record_writes_failed", writer_.failures()});
+    counters.push_back({"hold_writes_failed", hold_writer_.failures()});
     const auto sync_time = std::chrono::ceil<std::chrono::microseconds>(probe_->sync_time());
     counters.push_back({"disk_sync_microseconds", static_cast<std::uint64_t>(sync_time.count())});
     add_narrow_paths(steward_->paths().states(base::read_clocks()), counters);
@@ -320,6 +320,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   ServiceManager::from_environment().raise_watchdog_to(2 * config.lease);
 
   // Nothing can fail any more, so a start that fails leaves the file to the next attempt.
+  hold_store_.emplace(config.state_dir).load(*daemon_, log_);
   saved_table_.emplace(config, log_);
   saved_table_->load(*daemon_);
   turns_.emplace(log_, base::read_clock(CLOCK_THREAD_CPUTIME_ID));

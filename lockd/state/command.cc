@@ -60,6 +60,9 @@ template <> constexpr std::uint8_t kKind<HolderGone> = 50;
 template <> constexpr std::uint8_t kKind<ClaimGroup> = 52;
 template <> constexpr std::uint8_t kKind<UpdateCopies> = 53;
 template <> constexpr std::uint8_t kKind<OnlyBackground> = 54;
+template <> constexpr std::uint8_t kKind<HoldsStored> = 55;
+template <> constexpr std::uint8_t kKind<HoldsOverdue> = 56;
+template <> constexpr std::uint8_t kKind<RestoreHolds> = 57;
 
 // A command that has grown has a second kind for its new form.
 template <typename Body> constexpr std::uint8_t kGrownKind = 0;

@@ -22,6 +22,7 @@
 #include "lockd/members/member_set.h"
 #include "lockd/state/barrier_commands.h"
 #include "lockd/state/group_commands.h"
+#include "lockd/state/hold_commands.h"
 #include "lockd/state/http_commands.h"
 #include "lockd/state/request.h"
 
@@ -296,20 +297,6 @@ struct Publish {
   friend bool operator==(const Publish&, const Publish&) = default;
 };
 
-// By the sender's clock, one interval has passed since a minimum hold had this much time left. The
-// command has no effect if another node's tick was ordered first.
-struct HoldTick {
-  SessionId hold{};
-  std::uint32_t milliseconds_left = 0;
-
-  static void fields(auto& io, auto& v) {
-    io("hold", v.hold);
-    io("milliseconds_left", v.milliseconds_left);
-  }
-
-  friend bool operator==(const HoldTick&, const HoldTick&) = default;
-};
-
 // Each daemon's first command in an epoch [safety rule 85]. `boot` identifies the current boot of
 // its machine.
 struct NodePresent {
@@ -410,7 +397,7 @@ struct Command {
                    EndDeadlock, Publish, KeepLock, HoldTick, NodePresent, SetPermissions,
                    RaiseLease, Revoke, OpenHttp, RenewHttp, CloseHttp, OperateHttp, Recover,
                    ConfirmFencing, NodeStopping, NodeStopped, Locate, HolderGone, ClaimGroup,
-                   UpdateCopies, OnlyBackground>;
+                   UpdateCopies, OnlyBackground, HoldsStored, HoldsOverdue, RestoreHolds>;
 
   // The regular configuration in which it was multicast, as its RingMessage says. Numbered in
   // another, it is dropped by all.

@@ -65,6 +65,7 @@ std::generator<bool> check_consistency(const State& state) {
     co_yield base::value(id) < locks.next_token() && state.find(id) == nullptr;
     if (locks.count_of(id) > 0) ++owners;
   }
+  co_yield state.hold_storage().version() < locks.next_token();
   for (const auto& [name, lockspace] : state.lockspaces().all()) {
     for (const SessionId user : lockspace.users) co_yield state.find(user) != nullptr;
   }

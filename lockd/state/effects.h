@@ -141,7 +141,7 @@ struct BarrierOpened {
   friend bool operator==(const BarrierOpened&, const BarrierOpened&) = default;
 };
 
-// A minimum hold has begun its next interval, or has ended. Every replica resets its timer for it.
+// A minimum hold has begun, has less time left, or has ended. Every replica adjusts its timer.
 struct HoldChanged {
   Processor at;
   SessionId hold{};

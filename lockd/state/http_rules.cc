@@ -111,7 +111,7 @@ Status HttpRules::operate(const Step& step, const Session& session, const Operat
   if (operation.kind == HttpOperation::Kind::release)
     return release_lock(session, operation.lock, command.lost, effects);
   if (session.lease_state.revoked) return Status::session_lost;
-  if (operation.kind == HttpOperation::Kind::keep) return keep_lock(session, operation, effects);
+  if (operation.keeps()) return keep_lock(session, operation, effects);
   if (operation.kind == HttpOperation::Kind::withdraw)
     return withdraw(session, operation.lock, effects);
   return start_request(step, session, command);
@@ -194,11 +194,15 @@ Status HttpRules::keep_lock(const Session& session, const HttpOperation& operati
                             Effects& effects) {
   const HttpRequest* known = http_.find(session.id)->find(operation.lock);
   if (known == nullptr) return Status::no_such_lock;
-  if (known->kept && !MUTANT("http_keep_repeated")) return Status::done;
-  const Status status =
-      hold_rules_.begin_hold(session, {operation.lock, operation.at_least_ms}, effects);
+  if (known->kept && !MUTANT("http_keep_repeated")) return known->hold_status;
+  const Status status = hold_rules_.begin_hold(session, operation.lock,
+                                               {operation.lock, operation.at_least_ms}, effects);
   HttpRequest request = *known;
-  request.kept = status == Status::done;
+  request.kept = status == Status::done || status == Status::storing;
+  if (status == Status::storing) {
+    request.hold_status = status;
+    request.reports_hold = operation.kind == HttpOperation::Kind::keep_async;
+  }
   http_.put(session.id, operation.lock, request);
   core_.settle(0, effects);
   return status;

@@ -14,6 +14,7 @@ namespace {
 constexpr std::uint8_t kIsKept = 1;
 constexpr std::uint8_t kHasLeaderValue = 2;
 constexpr std::uint8_t kHasParticipant = 4;
+constexpr std::uint8_t kHasHoldDetails = 8;
 
 std::size_t weight_of(const HttpRequest& request) {
   return request.leader_value ? HttpSessions::kWeightOfCandidate : 1;
@@ -32,6 +33,9 @@ std::uint64_t http_digest(SessionId id, RequestId lock, const HttpRequest& reque
   std::uint64_t digest = dlm::mix(request.kept ? 2 : 1, base::value(id));
   for (const std::uint64_t word : {base::value(lock), request.arguments, ended, request.event})
     digest = dlm::mix(digest, word);
+  if (request.has_hold_details())
+    digest = dlm::mix(dlm::mix(digest, std::to_underlying(request.hold_status)),
+                      request.reports_hold ? 1 : 0);
   if (request.leader_value)
     digest = dlm::hash_bytes(dlm::mix(digest, 1), base::bytes_of(*request.leader_value));
   return request.is_arrival() ? dlm::mix(digest, base::value(request.participant)) : digest;
@@ -158,8 +162,13 @@ base::Steps HttpSessions::write_image(base::ByteWriter& out) const {
       if (request.ended) out.u8(static_cast<std::uint8_t>(*request.ended));
       out.u8(static_cast<std::uint8_t>((request.kept ? kIsKept : 0) |
                                        (request.leader_value ? kHasLeaderValue : 0) |
-                                       (request.is_arrival() ? kHasParticipant : 0)));
+                                       (request.is_arrival() ? kHasParticipant : 0) |
+                                       (request.has_hold_details() ? kHasHoldDetails : 0)));
       out.u64(request.event);
+      if (request.has_hold_details()) {
+        out.u8(std::to_underlying(request.hold_status));
+        out.u8(request.reports_hold ? 1 : 0);
+      }
       if (request.leader_value) out.bytes16(base::bytes_of(*request.leader_value));
       if (request.is_arrival()) out.u64(base::value(request.participant));
       co_yield 1;
@@ -191,9 +200,15 @@ base::Steps HttpSessions::read_requests(base::ByteReader& in, SessionId id) {
     HttpRequest request{in.u64()};
     if (in.count8(1) == 1)
       request.ended = static_cast<Status>(in.count8(static_cast<std::uint32_t>(kLastStatus)));
-    const std::uint32_t flags = in.count8(kHasParticipant);
+    const std::uint32_t flags = in.count8(kIsKept | kHasLeaderValue | kHasHoldDetails);
     request.kept = (flags & kIsKept) != 0;
     request.event = in.u64();
+    if ((flags & kHasHoldDetails) != 0) {
+      request.hold_status = static_cast<Status>(in.count8(std::to_underlying(kLastStatus)));
+      request.reports_hold = in.count8(1) == 1;
+      if (!request.kept || !request.has_hold_details()) in.fail();
+    }
+    if ((flags & kHasParticipant) != 0 && flags != kHasParticipant) in.fail();
     if ((flags & kHasLeaderValue) != 0)
       request.leader_value = in.text16(liblock::protocol::kHttpLabelBytesMax);
     if (flags == kHasParticipant) {

@@ -28,6 +28,12 @@ struct HttpRequest {
   std::optional<std::string> leader_value{};
   SessionId participant{};
 
+  // These describe the hold of a request that is kept. With `reports_hold`, an event follows when
+  // the status is final.
+  Status hold_status = Status::done;
+  bool reports_hold = false;
+
+  bool has_hold_details() const { return hold_status != Status::done || reports_hold; }
   bool is_arrival() const { return participant != SessionId{}; }
 };
 

@@ -67,6 +67,8 @@ base::Steps State::Loader::read_head(base::ByteReader& head) {
   state_.machines_ = Machines::deserialize(head);
   co_yield base::elements_of(state_.sessions_.read_hosts(head));
   co_yield base::elements_of(state_.copies_.read_image(head));
+  if (state_.has(base::feature::stored_holds))
+    co_yield base::elements_of(state_.hold_storage_.read_image(head));
 }
 
 base::Steps State::Loader::read_rest(std::optional<State>& state) {

@@ -81,6 +81,8 @@ base::Steps write_parts(const State& state, const PendingDrops& drops, HeadPiece
   state.machines().serialize(out);
   co_yield base::elements_of(sessions.write_hosts(out));
   co_yield base::elements_of(state.group_copies().write_image(out));
+  if (state.has(base::feature::stored_holds))
+    co_yield base::elements_of(state.hold_storage().write_image(out));
 }
 
 }  // namespace

@@ -89,15 +89,6 @@ Reply end_of_wait(const dlm::Effect& change) {
   return reply;
 }
 
-// While the table is cold: lets nobody hold what is asked for and not there. False if there is no
-// room.
-bool reserve(dlm::Table& locks, const dlm::ResourceName& name) {
-  const RequestId unique{base::value(locks.draw_token())};
-  dlm::Effects effects;
-  locks.acquire(dlm::Acquire{{kNobody, unique}, name, dlm::Mode::ex, no_queue, {}, 0}, effects);
-  return effects.front().kind == dlm::Effect::Kind::granted;
-}
-
 void tell_unsearched(dlm::Table& locks, const SessionTable& sessions, Effects& effects) {
   for (const dlm::Wait& wait : locks.take_unsearched()) {
     if (const Session* session = sessions.find(wait.lock.session)) {
@@ -155,13 +146,22 @@ void State::on(const Step& step, const Acquire& acquire) {
   answer_with_changes(step, acquire.request, 1);
 }
 
+// Nobody holds the resource from now on, unless that is so already.
+bool State::reserve_while_cold(const dlm::ResourceName& name) {
+  if (locks_.find(name)) return true;
+  const RequestId unique{base::value(locks_.draw_token())};
+  dlm::Effects effects;
+  locks_.acquire(dlm::Acquire{{kNobody, unique}, name, dlm::Mode::ex, no_queue, {}, 0}, effects);
+  return effects.front().kind == dlm::Effect::Kind::granted;
+}
+
 std::optional<Status> State::hold_back(const Session& session, const dlm::ResourceName& name,
                                        dlm::LockFlags flags, bool recovers) {
   if (!admits_holder(*this, session, name.lockspace)) return Status::not_permitted;
   if (recovers && Rules(*this).recovery().awaits_machines(name.lockspace)) return Status::busy;
   if (cold_ && !locks_.find(name)) {
     if (flags & no_queue) return Status::busy;
-    if (!reserve(locks_, name)) return Status::too_many_locks;
+    if (!reserve_while_cold(name)) return Status::too_many_locks;
   }
   if (recovers || failures_.all().empty()) return std::nullopt;
   if (find_retaining(name.lockspace) != nullptr && !lets_fail(session))

@@ -4,8 +4,8 @@
 // soon as the program's own lock ends, in whatever way. Its session id belongs to no session. This
 // table says who asked for the hold and how much time is left.
 //
-// The time counts down in ordered steps. A node that loads the table repeats only the current
-// interval, so rolling restarts cannot prolong a hold without end.
+// That time is an upper bound, which falls in ordered steps. Each node measures the exact time
+// itself (lockd/replica/hold_timers.h).
 #pragma once
 
 #include <algorithm>
@@ -22,6 +22,9 @@ namespace lockd {
 
 struct MinimumHold {
   static constexpr std::uint32_t kIntervalMillisecondsMax = 5 * 60 * 1000;
+
+  // The id of a hold is its own session id, and this is that session's only request.
+  static constexpr base::RequestId kRequest{1};
 
   base::NodeId node{};
   std::uint32_t uid = 0;

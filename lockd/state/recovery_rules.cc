@@ -272,13 +272,27 @@ bool RecoveryRules::awaits_machines(base::Bytes lockspace) const {
 
 // The request is named after a hash of the resource, so that it can be found without a search of
 // the queue. None is removed before the failure ends, which makes linear probing correct.
-bool RecoveryRules::put_gate(SessionId failure, const dlm::ResourceName& name) {
-  dlm::Acquire gate{{failure, RequestId{dlm::hash_bytes(base::value(failure), name.resource)}},
-                    name};
-  while (const auto other = locks_.find(gate.lock)) {
-    if (std::ranges::equal(other->on.resource, name.resource)) return true;
-    gate.lock.acquired_by = base::part_of(gate.lock.acquired_by, 1);
+dlm::LockName RecoveryRules::name_of_gate(SessionId failure, const dlm::ResourceName& name) const {
+  dlm::LockName gate{failure, RequestId{dlm::hash_bytes(base::value(failure), name.resource)}};
+  while (const auto other = locks_.find(gate)) {
+    if (std::ranges::equal(other->on.resource, name.resource)) break;
+    gate.acquired_by = base::part_of(gate.acquired_by, 1);
   }
+  return gate;
+}
+
+// The new gate gets the name of the old one, so the probing still finds all others.
+bool RecoveryRules::put_gate_first(SessionId failure, const dlm::ResourceName& name) {
+  dlm::Effects unreported;
+  locks_.release({name_of_gate(failure, name), {}, base::lock_flag::force, {}}, unreported);
+  return put_gate(failure, name, base::lock_flag::head_of_queue);
+}
+
+bool RecoveryRules::put_gate(SessionId failure, const dlm::ResourceName& name,
+                             dlm::LockFlags flags) {
+  dlm::Acquire gate{name_of_gate(failure, name), name};
+  if (locks_.find(gate.lock)) return true;
+  gate.flags = flags;
   if (locks_.count_of(failure) >= state_.limits().locks.locks / kTablePartOfGates) return false;
   gate.retention = base::lock_flag::gate;
   dlm::Effects effects;

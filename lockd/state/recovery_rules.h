@@ -49,9 +49,13 @@ class RecoveryRules : private StateContext {
   void forget_holder(SessionId holder, Effects& effects);
 
   // Makes requests for the resource wait until the failure has ended. It returns false at a limit.
-  bool put_gate(SessionId failure, const dlm::ResourceName& name);
+  bool put_gate(SessionId failure, const dlm::ResourceName& name, dlm::LockFlags flags = 0);
+
+  // The same, also for the requests that already wait. The table must be cold.
+  bool put_gate_first(SessionId failure, const dlm::ResourceName& name);
 
  private:
+  dlm::LockName name_of_gate(SessionId failure, const dlm::ResourceName& name) const;
   bool may_have_been_fenced(const Session& session) const;
   bool covers(const ConfirmFencing& confirm, const Session& session) const;
   bool account_for(const Step& step, SessionId by, SessionId cold, base::NodeId node,

@@ -40,6 +40,7 @@ Status RevocationRules::revoke_grant(const Step& step, const Revoke& revoke) {
                             base::text_of(lock->on.lockspace),
                             base::text_of(lock->on.resource)};
   step.effects.emplace_back(report);
+  const std::uint64_t version = state_.hold_storage().version();
   if (lock->mode != dlm::Mode::nl)
     hold_rules_.end_holds_on({base::bytes_of(report.lockspace), base::bytes_of(report.resource)},
                              step.effects);
@@ -49,7 +50,7 @@ Status RevocationRules::revoke_grant(const Step& step, const Revoke& revoke) {
     const Revocation author{step.origin.node, sessions_.find(revoke.request.session)->uid};
     revoke_session(*holder, author, step.effects);
   }
-  return Status::done;
+  return hold_rules_.await_ends(revoke.request, version);
 }
 
 void RevocationRules::revoke_session(const Session& session, const Revocation& author,

@@ -39,7 +39,10 @@ class State::Rules {
   }
   MachineRules machines() const { return {context(), state_.machines_, state_.sessions_}; }
   GroupRules groups() const { return {context(), state_.copies_, state_.locks_}; }
-  HoldRules holds() const { return {context(), state_.holds_, state_.locks_, state_.changes_}; }
+  HoldRules holds() const {
+    return {context(),       state_.holds_, state_.hold_storage_, state_.http_, state_.locks_,
+            state_.changes_, recovery()};
+  }
   LeaseRules leases() const { return {context(), state_.sessions_}; }
   RevocationRules revocation() const {
     return {context(), state_.sessions_, holds(), retention(), recovery()};

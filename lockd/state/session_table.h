@@ -64,8 +64,12 @@ enum class Status : std::uint8_t {
   inside,
   full,
   too_many_arrivals,  // Or barriers, or bytes: a limit of the barrier table.
+
+  // Of requests that have begun or ended minimum holds.
+  storing,     // It becomes `done` when a majority has stored the change.
+  not_stored,  // That took too long. A hold that the request has begun is removed again.
 };
-constexpr Status kLastStatus = Status::too_many_arrivals;
+constexpr Status kLastStatus = Status::not_stored;
 
 // The outcome of a request, kept until it is acknowledged.
 struct Reply {

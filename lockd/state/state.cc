@@ -407,6 +407,7 @@ void State::drop_all(const Session& session, Effects& effects) {
 }
 
 void State::on(const Step& step, const Purge&) {
+  if (hold_storage_.has_outcome()) Rules(*this).holds().answer_waits(step.effects);
   if (locks_.has_postponed()) {
     const std::size_t before = changes_.size();
     locks_.continue_postponed(changes_);
@@ -441,6 +442,7 @@ void State::begin_membership(const MemberSet& set,
     locks_.draw_token();
   if (is_new_table) Rules(*this).retention().close_retaining_lockspaces();
   Rules(*this).retention().forget_stops_of_former_members();
+  Rules(*this).holds().begin_epoch();
 }
 
 void State::on(const Step&, const ChangeMembers& change) {
@@ -450,6 +452,10 @@ void State::on(const Step&, const ChangeMembers& change) {
   set_membership(std::move(membership));
 }
 
+void State::drop_wanted_members() {
+  set_membership({membership_.in_force, nullptr, membership_.reads});
+}
+
 void State::set_membership(Membership membership) {
   membership_digest_ = membership.digest();
   membership_ = std::move(membership);
@@ -457,6 +463,7 @@ void State::set_membership(Membership membership) {
 
 void State::on(const Step& step, const ColdEnd& end) {
   if (cold_ != end.cold) return;
+  if (hold_storage_.is_restoring() && !MUTANT("cold_ends_before_holds")) return;
   cold_.reset();
   cold_lease_ = base::Duration::zero();
   Rules(*this).recovery().end_cold_wait(step.effects);
@@ -524,7 +531,7 @@ bool State::waits(const Mark& mark) const {
 }
 
 bool State::purge_pending() const {
-  return has_locks_to_free() || locks_.has_postponed();
+  return has_locks_to_free() || locks_.has_postponed() || hold_storage_.has_outcome();
 }
 
 bool State::has_locks_to_free() const {
@@ -563,6 +570,7 @@ std::uint64_t State::digest() const {
   digest = dlm::mix(digest, barriers_.digest());
   digest = dlm::mix(digest, static_cast<std::uint64_t>(cold_lease_.count()));
   if (!holds_.all().empty()) digest = dlm::mix(digest, holds_.digest());
+  if (const std::uint64_t stored = hold_storage_.digest()) digest = dlm::mix(digest, stored);
   if (!copies_.all().empty()) digest = dlm::mix(digest, copies_.digest());
   digest = dlm::mix(digest, membership_digest_);
   digest = dlm::mix(digest, terms_.digest());

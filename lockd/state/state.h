@@ -29,6 +29,7 @@
 #include "lockd/state/effects.h"
 #include "lockd/state/failures.h"
 #include "lockd/state/group_copies.h"
+#include "lockd/state/hold_storage.h"
 #include "lockd/state/http_sessions.h"
 #include "lockd/state/lease_terms.h"
 #include "lockd/state/lockspace_table.h"
@@ -129,6 +130,10 @@ class State final : private StateCore {
   // At each ACTIVATE: the epoch's member set, and who reads which formats.
   void begin_membership(const MemberSet& set,
                         std::span<const std::pair<base::NodeId, Format>> reads);
+
+  // At an ACTIVATE without a table in memory, after begin_membership(): the minimum holds, or their
+  // times, are to be read from the members' disks [safety rule 148].
+  void begin_restoring_holds() { hold_storage_.set_restoring(has(base::feature::stored_holds)); }
 
   // At an ACTIVATE with a donor: no token below `base` is drawn any more.
   void raise_token_base(std::uint64_t base) override { locks_.raise_token_base(base); }
@@ -246,6 +251,12 @@ class State final : private StateCore {
   const barrier::Table& barriers() const { return barriers_; }
 
   const MinimumHolds& minimum_holds() const { return holds_; }
+  const HoldStorage& hold_storage() const { return hold_storage_; }
+
+  // The set that the next epoch may have, or null [safety rule 150].
+  MemberSetPtr next_members() const {
+    return hold_storage_.allows_change(membership_) ? membership_.wanted : nullptr;
+  }
 
   const GroupCopies& group_copies() const { return copies_; }
 
@@ -323,7 +334,9 @@ class State final : private StateCore {
   void drop_all(const Session& session, Effects& effects) override;
   Status acquire_new(const Session& session, dlm::Acquire acquire) override;
   void settle(std::size_t first, Effects& effects) override;
+  bool reserve_while_cold(const dlm::ResourceName& name) override;
   void on(const Step& step, const Purge& purge) override;
+  void drop_wanted_members() override;
 
   // These enclose each command, and the departures of an ACTIVATE.
   void begin_step();
@@ -391,6 +404,7 @@ class State final : private StateCore {
   LockspaceTable lockspaces_;
   barrier::Table barriers_;
   MinimumHolds holds_;
+  HoldStorage hold_storage_;
   StoredResults results_;
   HttpSessions http_;
   NodeBoots boots_;

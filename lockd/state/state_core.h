@@ -66,6 +66,10 @@ class StateCore {
   // reports no change.
   virtual Status acquire_new(const Session& session, dlm::Acquire acquire) = 0;
 
+  // While the table is cold, makes sure that no request for this resource is granted. It returns
+  // false if the lock table has no room for that.
+  virtual bool reserve_while_cold(const dlm::ResourceName& name) = 0;
+
   // Reports the command's changes to the lock table, from `first` on, to the sessions concerned. A
   // lock that is granted to a dead session passes to the next request in the queue at once.
   virtual void settle(std::size_t first, Effects& effects) = 0;
@@ -74,6 +78,11 @@ class StateCore {
   virtual void on(const Step& step, const Purge& purge) = 0;
 
   virtual void raise_token_base(std::uint64_t base) = 0;
+
+  // ---- Members ----
+
+  // Gives up the change of members that is under way.
+  virtual void drop_wanted_members() = 0;
 
  protected:
   ~StateCore() = default;

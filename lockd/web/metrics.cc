@@ -54,6 +54,8 @@ constexpr Row kCounters[] = {
     {"datagrams_not_sent", "datagrams_not_sent_total", "Datagrams that could not be sent."},
     {"record_writes_failed", "record_write_failures_total",
      "Failed writes of the voting record. The node cannot vote until a write succeeds."},
+    {"hold_writes_failed", "hold_write_failures_total",
+     "Failed writes of minimum holds. A scheduled job starts only if a majority stores its hold."},
     {"cold_starts", "cold_starts_total",
      "Cold starts since this daemon started, including the founding of the cluster."},
     {"watch_events_lost", "watch_events_lost_total",

@@ -54,7 +54,7 @@ foreach(name addresses agent_admin bad_input_client barrier commands corosync co
     corosync_quorum cpu_quota ctdb evs evs_trace fencing_tokens format_hold job_limits join key_rotation
     background labels
     libcman libdlm links lock_commands lockctl lost_majority lvmlockd members members_guards promise python relay relay_tcp rules
-    alerts names passive planned_stop setup slow_disk startup waits)
+    alerts names passive planned_stop setup slow_disk startup stored_holds waits)
   ringlock_pytest(${name} ${name}_test.py)
 endforeach()
 

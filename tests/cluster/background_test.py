@@ -103,7 +103,7 @@ def test_a_later_run_is_quiet_during_a_minimum_hold_or_beside_a_running_job(site
     with job_with_worker(site.socket(1), "run", "a", "-n", "--hold-at-least", "1h") as (process, _):
         process.stderr.readline()
         assert (try_quietly(site).returncode, try_quietly(site).stderr) == (BUSY, "")
-        process.terminate()
+        process.send_signal(signal.SIGINT)
         process.wait(h.DEADLINE)
     with job_with_worker(site.socket(1), "run", "a", "--shared"):
         await_notice(site)

@@ -595,13 +595,14 @@ def test_a_short_job_that_all_start_together_runs_once(cluster):
 def test_who_holds_on_can_be_ended(start_cluster):
     cluster = start_cluster(1)
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM):
-        with running(cluster, 1, "-n", "--hold-at-least", "1h", "a", "--", "echo", "ran") as process:
+        with running(cluster, 1, "-n", "--hold-at-least", "1h", number.name, "--", "echo", "ran") as process:
             check(line(process) == "ran", "it runs")
             wait_until(lambda p=process: not below(p.pid), "the command has ended")
-            check(run(cluster, 1, "-n", "a", "--", "true").returncode == 75, "the lock is held")
+            check(run(cluster, 1, "-n", number.name, "--", "true").returncode == 75, "the lock is held")
             process.send_signal(number)
             check(process.wait(timeout=h.DEADLINE) == -number, f"it dies of {number!r}")
-        check(run(cluster, 1, "-n", "a", "--", "true").returncode == 0, "the lock is free at once")
+        is_free = run(cluster, 1, "-n", number.name, "--", "true").returncode == 0
+        check(is_free == (number in (signal.SIGINT, signal.SIGQUIT)), "only the keyboard ends the hold")
     # Who ends the command does not mean to wait.
     with running(cluster, 1, "-n", "--hold-at-least", "1h", "a", "--", "sh", "-c", "echo up; exec sleep 1000") as process:
         check(line(process) == "up", "it runs")

@@ -144,7 +144,7 @@ def test_an_interrupted_or_finished_lockctl_leaves_no_hold(cluster, start_job):
         if is_finished:
             job.stdin.close()
             h.wait_until(lambda: not job.is_working(), "the command exits")
-        os.kill(job.pid, signal.SIGTERM)
+        os.kill(job.pid, signal.SIGINT)
         job.ended()
         assert not holders(cluster, 1, "a")
     for options in (), ("--shared",), ("--slots", "2"), ():

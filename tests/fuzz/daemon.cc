@@ -198,6 +198,10 @@ class World {
         busy = true;
         daemon_.handle_record_written(now_, write->id, true);
       }
+      if (daemon_.poll_hold_write()) {
+        busy = true;
+        daemon_.handle_holds_written(now_);
+      }
       while (const auto output = daemon_.poll_output()) {
         const auto connection =
             std::find(connections_.begin(), connections_.end(), output->connection);

@@ -209,6 +209,9 @@ std::vector<lockd::Command> commands() {
                      {{session, generation, RequestId{2}, Token{11}, dlm::Mode::ex, {}}}}}},
            DropOrphans{request(16), kOne.node, 0, "default"},
            lockd::OnlyBackground{SessionId{5}, kFirstGeneration},
+           HoldsStored{9, {}},
+           HoldsOverdue{9},
+           RestoreHolds{{{{SessionId{4}, kOne.node, 0, 7, "default", "a"}, 500}}, true},
            ClaimGroup{
                {}, {}, {}, 0, false, {kOne, 7}, 0, {{{5, 1, true}, {kOne, 7}, 7, "p", true}}},
            UpdateCopies{{}, {{{5, 1, true}, {kOne, 7}, 9}}, {{6, 9}}},
@@ -272,7 +275,8 @@ std::vector<lockd::RingMessage> replica_messages() {
            exchange, Exchange{}, Persisted{5}, activate, with_set, ExchangeWithSets{of_sets},
            Confirmed{}, Want{}, Want{Want::Rest{{kRing, 1}, 16}}, Snapshot{1},
            Chunk{{kRing, 1}, 2, true, 0, Buffer(32, std::byte{1})}, Ready{{kRing, 1}, 2},
-           DigestVote{4, 5}, Raise{100}, Raised{100}}) {
+           DigestVote{4, 5}, Raise{100}, Raised{100}, HoldClaim{7}, CollectHolds{},
+           StoredHoldTimes{{{SessionId{4}, 500}}, true}, HoldTimes{{{SessionId{4}, 500}}}}) {
     all.push_back({kRing, std::move(body)});
   }
   std::uint64_t number = 0;

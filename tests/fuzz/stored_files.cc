@@ -1,11 +1,12 @@
-// Parses voting records, fence files and the ancestry of a recovered cluster. The target adds the
-// checksums, because a fuzzer cannot guess them.
+// Parses voting records, stored holds, fence files and the ancestry of a recovered cluster. The
+// target adds the checksums, because a fuzzer cannot guess them.
 #include "base/crc32c.h"
 #include "liblock/fence/fence_record.h"
 #include "lockd/members/ancestry.h"
 #include "lockd/migrate/format1_record.h"
 #include "lockd/migrate/migration.h"
 #include "lockd/record/set_record.h"
+#include "lockd/replica/hold_log.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace fuzz::stored_files {
@@ -60,6 +61,23 @@ void check_fence(base::Bytes bytes) {
             "a fence record survives a round trip");
 }
 
+base::Buffer as_hold_file(base::Bytes body) {
+  base::Buffer file;
+  base::ByteWriter out(file);
+  out.bytes(base::bytes_of("RLKH"));
+  out.u32(base::crc32c(body));
+  out.bytes32(body);
+  out.bytes(lockd::kEndOfHolds);
+  return file;
+}
+
+void check_holds(std::array<base::Buffer, lockd::kHoldFiles> files) {
+  lockd::HoldLog log(0, 8);
+  log.read({files[0], files[1]}, {}, {});
+  const lockd::HoldWrite write = log.append({}, 1, {}, {});
+  require(write.offset <= files.at(write.file).size(), "a write leaves no gap in its file");
+}
+
 }  // namespace
 
 void run(const std::uint8_t* data, std::size_t size) {
@@ -69,6 +87,8 @@ void run(const std::uint8_t* data, std::size_t size) {
   check_later_formats(bytes);
   check_later_formats(with_record_header(bytes));
   check_fence(bytes);
+  check_holds({base::Buffer(bytes.begin(), bytes.end()), as_hold_file(bytes)});
+  check_holds({as_hold_file(bytes.first(size / 2)), as_hold_file(bytes.subspan(size / 2))});
   if (const auto ancestry = lockd::decode_ancestry(bytes))
     require(equal(encode(*ancestry), bytes), "an ancestry has one encoding");
 }

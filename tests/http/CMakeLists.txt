@@ -10,7 +10,7 @@ foreach(name callers calls counter expiry failover installed interfaces proxies 
     losses refusals resolver shortages shutdown)
   ringlock_pytest(http_${name} ${name}_test.py -m "not long" TIMEOUT 900)
 endforeach()
-foreach(name environment holders labels max_hold several_names shared_sessions stand_in start_pages)
+foreach(name environment holders labels max_hold several_names shared_sessions stand_in start_pages stored_holds)
   ringlock_pytest(http_${name} ${name}_test.py TIMEOUT 900)
 endforeach()
 ringlock_pytest(http_retained retained_test.py -m "not long")

@@ -14,6 +14,9 @@ ringlock_test(table_vs_model_test MUTABLE
   LINKS table_pair)
 ringlock_program(table_vs_model MUTABLE SOURCES table_vs_model.cc LINKS table_pair mutant_of_environment)
 
+ringlock_library(stored_holds_model SOURCES stored_holds_model.cc LINKS base)
+ringlock_test(stored_holds_model_test SOURCES stored_holds_model_test.cc LINKS stored_holds_model)
+
 # Barriers: their model, which needs the standard library only, and the comparison.
 add_library(barrier_model STATIC EXCLUDE_FROM_ALL barrier_model.cc)
 target_link_libraries(barrier_model PRIVATE ringlock_warnings)

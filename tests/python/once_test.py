@@ -10,6 +10,7 @@ import pytest
 import ringlock
 
 import harness as h
+from hold_site import SlowDiskSite
 
 HOUR = 3600
 
@@ -59,7 +60,7 @@ def test_many_jobs_at_once(other):
 
 
 @pytest.mark.timed
-def test_the_hold_outlives_its_process_and_node_but_not_a_cold_start(cluster):
+def test_the_hold_outlives_its_process_its_node_and_a_cold_start(cluster):
     program = "import os, sys, ringlock; ringlock.Client(sys.argv[1]).once('job', 3600)(os.kill)(os.getpid(), 9)"
     assert h.run(sys.executable, "-c", program, cluster.socket(1)).returncode == -signal.SIGKILL
     h.wait_until(lambda: labels(cluster, 2, "job") == ["minimum hold"], "the cluster has the lock")
@@ -72,13 +73,13 @@ def test_the_hold_outlives_its_process_and_node_but_not_a_cold_start(cluster):
         client = ringlock.Client(cluster.socket(node), lazy=True)
         while True:
             with contextlib.suppress(ringlock.UnavailableError):
-                return client.once("job", HOUR)(lambda: "ran")()
+                return [client.once(name, HOUR)(lambda name=name: name)() for name in ("job", "new")]
 
     cluster.kill(1, 2, 3)
     for node in (1, 2, 3):
         cluster.spawn(node)  # The jobs begin before the cluster grants locks.
     with ThreadPoolExecutor(3) as pool:
-        assert [*pool.map(attempt, [1, 2, 3])].count("ran") == 1
+        assert [name for ran in pool.map(attempt, [1, 2, 3]) for name in ran if name] == ["new"]
 
 
 def test_the_released_daemon_runs_a_job_once(start_cluster):
@@ -106,3 +107,14 @@ def test_lockctl_returns_at_once(other):
 def test_bad_times(at_least):
     with pytest.raises((ValueError, TypeError), match="seconds"):
         ringlock.once("job", at_least=at_least)
+
+
+@pytest.mark.timed
+def test_a_job_waits_for_the_disks_beyond_its_timeout_and_fails_if_they_do(start_cluster):
+    node = start_cluster(1, kind=SlowDiskSite)
+    with ringlock.Client(node.socket(1)) as client:
+        client.lock("first").acquire().release()
+        job = client.once("job", at_least=HOUR, timeout=1)(lambda: "ran")
+        with node.slow_disks(1), pytest.raises(ringlock.UnavailableError, match="could store the minimum hold"):
+            job()
+        assert [job(), job()] == ["ran", None]

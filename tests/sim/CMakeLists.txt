@@ -88,7 +88,7 @@ ringlock_library(sim_world MUTABLE
     sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc http.cc
     client_ranges.cc client_recovery.cc storage.cc programs.cc restarts.cc saved_table_checker.cc ballast.cc
     work_checker.cc work_counter.cc renewal_checker.cc renewals.cc recovery.cc read_copies.cc caller_checker.cc
-    caller_play.cc declines.cc
+    caller_play.cc declines.cc hold_checker.cc holds.cc
   LINKS
     lockd_core liblock_core sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
     sim_lease_checker sim_majority_checker sim_plans sim_http sim_groups lockd_recovery)
@@ -110,8 +110,8 @@ endif()
 # The simulator as a test. In each run, the workloads http, storage, groups and updates get at least a third of its time,
 # because they cover the newest code and have no share of the default mix.
 ringlock_short_test(sim_seeds $<TARGET_FILE:ringlock-sim-plain> --seeds 1-200)
-set(short_workloads recovery http storage groups updates restarts members barriers sick onset lossy outages slow staged links callers declines)
-set(short_seeds     40       60   70      100    30      60       20      20       1    5     1     10      1    16     20    30      30)
+set(short_workloads recovery http storage groups updates restarts members barriers sick onset lossy outages slow staged links callers declines holds)
+set(short_seeds     40       60   70      100    30      60       20      20       1    5     1     10      1    16     20    30      30       20)
 foreach(workload count IN ZIP_LISTS short_workloads short_seeds)
   ringlock_short_test(sim_${workload} $<TARGET_FILE:ringlock-sim-plain> --workload ${workload} --seeds 1-${count})
 endforeach()
@@ -143,6 +143,7 @@ add_test(NAME sim_storage COMMAND ${sim_test} storage ${newest_seeds})
 add_test(NAME sim_groups COMMAND ${sim_test} groups ${newest_seeds})
 add_test(NAME sim_callers COMMAND ${sim_test} callers ${workload_seeds})
 add_test(NAME sim_declines COMMAND ${sim_test} declines ${workload_seeds})
+add_test(NAME sim_holds COMMAND ${sim_test} holds ${workload_seeds})
 add_test(NAME sim_updates COMMAND ${sim_test} updates ${update_seeds})
 add_test(NAME sim_restarts COMMAND ${sim_test} restarts ${newest_seeds})
 add_test(NAME sim_backlogs COMMAND ${sim_test} backlogs ${newest_seeds})
@@ -168,5 +169,5 @@ if(NOT RINGLOCK_SANITIZE)
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/tests)
 endif()
 set_tests_properties(sim_seeds sim_members sim_barriers sim_http sim_sick sim_onset sim_outages sim_slow sim_staged
-  sim_callers sim_declines sim_recovery sim_storage sim_groups sim_updates sim_restarts sim_backlogs sim_loads sim_lossy
+  sim_callers sim_declines sim_holds sim_recovery sim_storage sim_groups sim_updates sim_restarts sim_backlogs sim_loads sim_lossy
   PROPERTIES TIMEOUT 1200 PROCESSORS 2)

@@ -92,7 +92,8 @@ void Client::act_on_waiting(Duration now, base::RequestId id) {
 void Client::act_on_granted(Duration now, base::RequestId id) {
   use(now, id, requests_.at(id));
   Request& own = requests_.at(id);
-  if (traffic_.holds && !winding_down_ && random_.chance(1, 12)) ask_for_hold(now, id);
+  if (traffic_.holds && !winding_down_ && random_.chance(1, traffic_.long_holds ? 2 : 12))
+    ask_for_hold(now, id);
   if (keeps(now, own)) return;
   const bool ends = winding_down_ || random_.chance(1, 3);
   switch (own.role) {
@@ -121,7 +122,8 @@ void Client::act_on_granted(Duration now, base::RequestId id) {
 
 // The table refuses the hold unless the lock is exclusive.
 void Client::ask_for_hold(Duration now, base::RequestId id) {
-  const auto length = static_cast<std::uint32_t>(1 + random_.below(600));
+  const bool is_long = traffic_.long_holds && random_.chance(1, 4);
+  const auto length = static_cast<std::uint32_t>(1 + random_.below(is_long ? 7000 : 600));
   const auto operation = wire_.keep(clock_now(now), {id, length});
   if (!operation) return;
   operates(*operation);

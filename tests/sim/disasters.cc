@@ -98,6 +98,7 @@ void World::restore_snapshots() {
   }
   snapshots_.clear();
   saved_table_checker_.disks_restored();
+  hold_checker_.promise_nothing();
 }
 
 void World::begin_recover() {
@@ -174,6 +175,7 @@ void World::carry_out_recover(const RecoverCommand& command) {
   coverage_.add(survivors_.empty() ? "disaster.recovered" : "disaster.second_recovered");
   survivors_ = command.check.survivors;
   saved_table_checker_.disks_restored();
+  hold_checker_.promise_nothing();
   for (std::size_t node = 0; node < machines_.size(); ++node) {
     if (node == command.node || !survivors_.contains(node_id(node))) switch_off(node);
   }

@@ -1,14 +1,18 @@
-// The disk of a simulated machine, as far as the record is concerned: its file, and writes that
-// a power failure cuts short.
+// The disk of a simulated machine, with the files of the record and of the minimum holds, and
+// writes that a power failure cuts short.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 
 #include "base/bytes.h"
 #include "base/random.h"
+#include "base/time.h"
+#include "base/token_clock.h"
 #include "lockd/record/record.h"
+#include "lockd/replica/hold_files.h"
 
 namespace sim {
 
@@ -24,10 +28,23 @@ class Disk {
   void write(const lockd::Record& record);
   void write_in_part(const lockd::Record& record, base::Random& random);
 
+  lockd::HoldFileContents hold_files() const { return {hold_files_[0], hold_files_[1]}; }
+  void write(const lockd::HoldWrite& write);
+  void write_in_part(const lockd::HoldWrite& write, base::Random& random);
+  void damage_holds(base::Random& random);
+  void take_holds_from(const Disk& other);
+
+  // When a file of holds was last damaged, and when the machine's wall clock last jumped.
+  base::Duration holds_damaged = base::Duration::min();
+  base::Duration clock_ahead = base::Duration::min();
+  base::Duration clock_back = base::Duration::min();
+  base::WallTime clock_error{0};  // When a daemon last used this disk.
+
  private:
   void put(const lockd::Record& record, std::size_t of_thousand);
 
   base::Buffer file_;
+  std::array<base::Buffer, lockd::kHoldFiles> hold_files_;
   mutable std::optional<lockd::Record> found_;  // In it, since the last write.
 };
 

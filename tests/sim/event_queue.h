@@ -20,6 +20,7 @@ enum class Happening : std::uint8_t {
   datagram,        // `bytes` arrive.
   timer,           // The deadline that was set as its `number`-th is reached.
   record_written,  // An attempt at write `number` ends.
+  holds_written,   // Likewise, for the minimum holds.
   link_bytes,      // `bytes` come over link `number` of an agent.
   link_ends,       // The link is at its end.
   client_bytes,    // `bytes` come over connection `number`.

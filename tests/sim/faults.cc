@@ -98,6 +98,7 @@ void World::crash(std::size_t node) {
 
 void World::went_down(std::size_t node) {
   lock_checker_.somebody_failed();
+  damage_holds(node);
   ++machines_[node]->timer_number;
   deferred_[node].clear();
   for (std::size_t i = 0; i < clients_.size(); ++i) {

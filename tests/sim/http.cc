@@ -63,6 +63,18 @@ void World::read_http(const lockd::Command::Body* command, const lockd::State& s
     http.opened = outcome->opened;
     houses_.erase(outcome->opened);
   }
+  for (const lockd::Effect& effect : effects) {
+    const auto* changed = std::get_if<lockd::HttpChanged>(&effect);
+    const auto* session = changed != nullptr && !is_ballast(changed->id)
+                              ? state.http_sessions().find(changed->id)
+                              : nullptr;
+    if (session == nullptr) continue;
+    for (const auto& [number, lock] : session->events) {
+      const lockd::HttpRequest& request = *session->find(lock);
+      if (request.reports_hold && request.hold_status != lockd::Status::storing)
+        http.hold_events.push_back({changed->id, lock});
+    }
+  }
   const auto* operate = std::get_if<lockd::OperateHttp>(command);
   if (operate != nullptr && !is_ballast(operate->credentials.key.session) &&
       !state.changes().empty()) {
@@ -70,8 +82,7 @@ void World::read_http(const lockd::Command::Body* command, const lockd::State& s
     const dlm::LockName lock{operate->credentials.key.session, operation.lock};
     const dlm::Effect& first = state.changes().front();
     if (operation.takes_lock()) http.executed = lock;
-    if (operation.kind == HttpOperation::Kind::keep && first.status == dlm::Status::ok)
-      applied.hold = {first.lock, lock};
+    if (operation.keeps() && first.status == dlm::Status::ok) applied.hold = {first.lock, lock};
     if (operation.wait != HttpOperation::Wait::queue && first.kind == dlm::Effect::Kind::queued)
       coverage_.add("http.try_meets_cached_lock");
   }

@@ -27,6 +27,12 @@ void HttpChecker::ordered(const Applied& applied) {
     if (std::exchange(request.executed, true)) report("AMO", *lock, "is executed a second time");
     if (request.reported_over) report("LEAK", *lock, "is executed after its end was reported");
   }
+  for (const dlm::LockName lock : applied.http->hold_events) {
+    Request& request = requests_[lock];
+    if (std::exchange(request.has_hold_event, true)) continue;
+    sessions_[lock.session].events.push_back(lock.acquired_by);
+    request.event = sessions_[lock.session].events.size();
+  }
   for (const OrderedEffect& ordered : applied.effects) {
     if (requests_.contains(ordered.effect.lock))
       follow(sessions_[ordered.effect.lock.session], ordered.effect);
@@ -163,6 +169,10 @@ void HttpChecker::check_events(const gateway::PollEvents& poll,
       const dlm::LockName skipped{id, in_order[number - 1]};
       if (requests_[skipped].live && requests_[skipped].event == number)
         report("EVENT", skipped, "has an event that a server leaves out");
+    }
+    if (event.error != HttpError::none || event.state == HttpResult::State::kept) {
+      if (!requests_[lock].has_hold_event) report("EVENT", lock, "has no outcome of a hold yet");
+      continue;
     }
     check_grant(lock, event);
     const auto wanted_by = requests_[lock].wanted_by;

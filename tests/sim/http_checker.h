@@ -19,6 +19,9 @@ struct OrderedHttp {
   std::optional<base::SessionId> opened{};
   std::optional<dlm::LockName> executed{};  // This request has reached the lock table.
   std::set<std::string> taken{};            // Programs or minimum holds have these afterwards.
+
+  // These requests have an event for the outcome of their hold, and the first has the oldest.
+  std::vector<dlm::LockName> hold_events{};
 };
 
 class HttpChecker : public OrderListener {
@@ -58,6 +61,7 @@ class HttpChecker : public OrderListener {
     // These follow the order.
     bool executed = false;
     bool live = false;
+    bool has_hold_event = false;
     base::Token token{};
     std::uint64_t event = 0;
     std::optional<std::uint64_t> wanted_by;  // The number of that event.

@@ -136,7 +136,11 @@ gateway::Operate HttpClient::new_batch() const {
   for (const auto& [number, request] : session_->requests) {
     if (!request.has_result) acknowledged = std::min(acknowledged, base::value(number) - 1);
   }
-  return {session_->key, base::RequestId{acknowledged}, {}, !uses_batches_};
+  return {session_->key,
+          base::RequestId{acknowledged},
+          {},
+          !uses_batches_,
+          uses_batches_ && options.seed % 2 == 1};
 }
 
 // A client has one batch in flight, or one single operation for each request.
@@ -204,7 +208,8 @@ void HttpClient::poll() {
     if (events == nullptr) return;
     for (const HttpResult& event : events->events) {
       session_->last_event = std::max(session_->last_event, event.event);
-      on_grant(event);
+      if (event.error == HttpError::none && event.state == HttpResult::State::granted)
+        on_grant(event);
     }
   };
   const Duration time_out = replaces_polls_ ? options.lease : std::chrono::seconds(30);

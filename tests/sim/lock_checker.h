@@ -207,6 +207,10 @@ struct Applied {
   bool drops_orphans = false;
   std::optional<OrderedHold> hold{};
 
+  // These holds are restored from the disks, get their time from there, or are removed because no
+  // majority has stored them. tests/sim/hold_checker.h judges that.
+  std::vector<dlm::LockName> adjusted_holds{};
+
   // The new sessions behind agents, with a number for each agent.
   std::vector<std::pair<base::SessionId, std::uint32_t>> behind_agents{};
 

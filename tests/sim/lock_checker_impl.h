@@ -439,6 +439,9 @@ class LockChecker::Impl {
 
   // Minimum holds: lock_holds.cc.
   void begin_hold(const Applied& applied, const OrderedHold& ordered);
+  void add_hold(LockName name, std::size_t resource, TrueTime until);
+  void adjust_holds(const Applied& applied);
+  void put_gates_before_holds(const Applied& applied);
   void check_hold_freed(const Applied& applied, LockName name);
 
   // Revocations: lock_revocations.cc. These run before and after the effects of a command.

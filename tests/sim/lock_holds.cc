@@ -20,12 +20,40 @@ void LockChecker::Impl::begin_hold(const Applied& applied, const OrderedHold& or
     return report("HOLD",
                   text(applied.at) + text(ordered.hold) + " is a hold that nobody asked for");
   }
-  holds_until_[ordered.hold] = asked->second.until;
-  Lock& lock = locks_[ordered.hold] = {};
+  add_hold(ordered.hold, asked->second.resource, asked->second.until);
+}
+
+void LockChecker::Impl::add_hold(LockName name, std::size_t resource, TrueTime until) {
+  holds_until_[name] = until;
+  Lock& lock = locks_[name] = {};
   lock.asked = lock.over = true;  // No program relies on it.
-  lock.resource = asked->second.resource;
+  lock.resource = resource;
   lock.mode = Mode::ex;
   lock.flags = base::lock_flag::head_of_queue;
+}
+
+void LockChecker::Impl::adjust_holds(const Applied& applied) {
+  for (const LockName name : applied.adjusted_holds) {
+    const auto queued = std::ranges::find_if(applied.effects, [&](const OrderedEffect& one) {
+      return one.effect.lock == name && one.effect.kind != dlm::Effect::Kind::released &&
+             one.effect.kind != dlm::Effect::Kind::cancelled;
+    });
+    if (queued != applied.effects.end() && (!holds_until_.contains(name) || locks_[name].gone)) {
+      add_hold(name, resource_of(queued->resource), TrueTime{});
+    } else {
+      holds_until_[name] = TrueTime{};
+    }
+  }
+}
+
+void LockChecker::Impl::put_gates_before_holds(const Applied& applied) {
+  for (const LockName name : applied.adjusted_holds) {
+    const bool is_restored = locks_[name].queued_at == applied.place;
+    if (!is_restored) continue;
+    std::ranges::stable_partition(resources_[locks_[name].resource].waiting, [&](LockName one) {
+      return applied.retention.gates.contains(one);
+    });
+  }
 }
 
 void LockChecker::Impl::check_hold_freed(const Applied& applied, LockName name) {

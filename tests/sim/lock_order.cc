@@ -94,6 +94,7 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
   follow_uses(applied);
   note_results(applied);
   if (applied.hold) begin_hold(applied, *applied.hold);
+  adjust_holds(applied);
   if (applied.revoke) begin_revocation(applied, *applied.revoke);
   std::vector<std::vector<bool>> steps;
   for (const dlm::Deadlock& deadlock : applied.deadlocks) steps.push_back(true_steps(deadlock));
@@ -145,6 +146,7 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
       touched.push_back(lock->second.granted_on);
     }
   }
+  put_gates_before_holds(applied);
   check_parts(applied);
   check_revoked(applied);
   check_deadlocks(applied, steps);

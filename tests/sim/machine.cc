@@ -102,6 +102,10 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
   if (options.plan) return config;
   config.digest_interval = options.lone_sender ? 64 : 8;
   config.token_range = 64;
+  config.holds_per_write = 8;
+  if (options.workload == Workload::holds && options.seed % 2 == 0)
+    config.hold_store_timeout = std::chrono::milliseconds(700);
+  config.hold_file_bytes_min = 256U << options.seed % 4;
   if (options.disaster != Disaster::none) config.token_clock = kSlowTokenClock;
   config.chunk_bytes = options.chunk_bytes > 0 ? options.chunk_bytes : 256;
   if (options.chunk_bytes > 0) config.chunks_under_way = config.chunks_under_way_max = 1;
@@ -221,6 +225,7 @@ void Machine::start(Duration true_time) {
     if (update_confirmed_ && reads_ == lockd::kNewestFormat) life_->daemon->confirm_update();
     if (options_.wall_clocks == WallClocks::wrong)
       wall_clock_error_ = draw_wall_clock_error(random_);
+    load_holds(true_time);
   }
   drain(now);
 }
@@ -238,6 +243,16 @@ void Machine::load_table() {
   if (!MUTANT("saved_table_not_removed")) saved_file.reset();
   if (life_->daemon->restore(file.bytes) && daemon().replica().last_table() != nullptr)
     observer_.on_table_restored(index_, file.writer);
+}
+
+void Machine::load_holds(Duration true_time) {
+  const base::WallTime before = std::exchange(disk_.clock_error, wall_clock_error_);
+  if (wall_clock_error_ > before) disk_.clock_ahead = true_time;
+  if (wall_clock_error_ < before) disk_.clock_back = true_time;
+  const Instant now = clock_.at(true_time);
+  if (options_.wall_clocks != WallClocks::unset)
+    life_->daemon->set_wall_clock(now, wall_time(true_time));
+  life_->daemon->read_holds(now, disk_.hold_files());
 }
 
 // As in Service::end(). A write that is waiting for its next try is never reported.
@@ -280,6 +295,8 @@ void Machine::crash() {
   leaving_ = write_failed_ = false;
   if (writing_ && random_.chance(2, 3)) disk_.write_in_part(writing_->record, random_);
   writing_.reset();
+  if (writing_holds_ && random_.chance(2, 3)) disk_.write_in_part(*writing_holds_, random_);
+  writing_holds_.reset();
 }
 
 std::vector<lockd::MemberSetPtr> Machine::pending_sets() const {
@@ -386,7 +403,9 @@ void Machine::recover(Duration true_time, const lockd::ClusterId& cluster) {
   const lockd::Legacy legacy =
       lockd::recovered_legacy(inherited_.set != nullptr ? inherited_ : *disk_.record(),
                               {clock_ceiling(true_time), lease_limit()});
+  const Disk old = disk_;
   new_disk(lockd::RecordRole::voter);
+  if (legacy.keeps_holds) disk_.take_holds_from(old);
   lockd::Record record = *disk_.record();
   record.token_ceiling = legacy.token_ceiling;
   record.lease_max = legacy.lease;
@@ -487,6 +506,25 @@ bool Machine::record_failed(std::uint64_t id) {
   disk_.write_in_part(writing_->record, random_);
   write_failed_ = true;
   return true;
+}
+
+void Machine::holds_written(Duration true_time, std::uint64_t number) {
+  if (!writing_holds_ || hold_writes_ != number) return;
+  disk_.write(*std::exchange(writing_holds_, std::nullopt));
+  const Instant now = clock_.at(true_time);
+  life_->daemon->handle_holds_written(now);
+  drain(now);
+}
+
+bool Machine::holds_failed(std::uint64_t number) {
+  if (!writing_holds_ || hold_writes_ != number) return false;
+  disk_.write_in_part(*writing_holds_, random_);
+  return true;
+}
+
+void Machine::damage_holds(Duration true_time, base::Random& random) {
+  disk_.damage_holds(random);
+  disk_.holds_damaged = true_time;
 }
 
 void Machine::connect(Duration true_time, lockd::ConnectionId connection, const lockd::Peer& peer) {
@@ -672,6 +710,12 @@ void Machine::drain_into_daemon(Instant now) {
     CHECK(!writing_);
     writing_ = std::move(*write);
     observer_.on_record_write(index_, writing_->id);
+  }
+  if (auto write = daemon.poll_hold_write()) {
+    CHECK(!writing_holds_);
+    observer_.on_bytes(index_, "holds", write->bytes);
+    writing_holds_ = std::move(*write);
+    observer_.on_hold_write(index_, ++hold_writes_);
   }
   hand_out(daemon);
   while (daemon.poll_event()) {

@@ -36,6 +36,7 @@ class MachineObserver : public virtual lockd::ReplicaObserver {
   virtual void on_last_event(std::size_t node, const evs::Event& event) = 0;  // Of Node::finish().
   virtual void on_table_restored(std::size_t node, const base::Processor& predecessor) = 0;
   virtual void on_record_write(std::size_t node, std::uint64_t id) = 0;
+  virtual void on_hold_write(std::size_t node, std::uint64_t number) = 0;
 
   // The daemon sends, receives or stores these bytes, whose layout other releases rely on.
   virtual void on_bytes(std::size_t node, const char* kind, base::Bytes bytes) = 0;
@@ -150,6 +151,11 @@ class Machine : private evs::TraceSink {
   // not under way.
   bool record_failed(std::uint64_t id);
 
+  // The same for the minimum holds. A file is damaged only while the machine is down.
+  void holds_written(Duration true_time, std::uint64_t number);
+  bool holds_failed(std::uint64_t number);
+  void damage_holds(Duration true_time, base::Random& random);
+
   void connect(Duration true_time, lockd::ConnectionId connection, const lockd::Peer& peer);
   void client_bytes(Duration true_time, lockd::ConnectionId connection, base::Bytes bytes);
   void client_gone(Duration true_time, lockd::ConnectionId connection, lockd::HangUp how);
@@ -206,6 +212,7 @@ class Machine : private evs::TraceSink {
   void drain(Instant now);
   std::optional<lockd::RecordWrite> poll_record_write();
   void load_table();
+  void load_holds(Duration true_time);
   void save_table(Instant now, bool disk_works);
   void hand_out(lockd::Daemon& daemon);
   void drain_into_daemon(Instant now);
@@ -237,6 +244,8 @@ class Machine : private evs::TraceSink {
   Duration lease_ = options_.lease;
   Duration lease_limit_ = options_.lease_limit;
   std::optional<lockd::RecordWrite> writing_;
+  std::optional<lockd::HoldWrite> writing_holds_;
+  std::uint64_t hold_writes_ = 0;
   lockd::MemberSetPtr wanted_at_crash_;
   std::unique_ptr<Life> life_;
   bool leaving_ = false;

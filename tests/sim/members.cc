@@ -33,7 +33,8 @@ void World::found_before() {
       (options_.seed % 4 == 0 && !options_.is_focused() && !options_.plan &&
        options_.workload != Workload::http && options_.workload != Workload::storage &&
        options_.workload != Workload::groups && options_.workload != Workload::callers &&
-       !options_.recovery.is_on && !options_.has_restarts() && !options_.has_backlogs());
+       options_.workload != Workload::holds && !options_.recovery.is_on &&
+       !options_.has_restarts() && !options_.has_backlogs());
   set->format = by_the_last_version ? lockd::kOldestFormat : lockd::kNewestFormat;
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     lockd::Member member;

@@ -292,6 +292,7 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
   if (groups_)
     groups_->activated(told.epoch, told.cold ? std::nullopt : std::optional(told.donor_epoch));
   check_warm(activate);
+  note_restoration(members, activate, told.epoch);
   saved_table_checker_.activated(machines_[acting_]->processor(), epoch, told, activate.token_base,
                                  configuration.kind == evs::ConfigurationKind::regular);
   note_lease_terms(told.epoch, activate);
@@ -379,6 +380,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
     if (!std::holds_alternative<lockd::NodeStopping>(*command))
       told.sender_boot = boots_.at(told.sender);
     read_orphans_and_holds(*command, state, told);
+    check_holds(*command, state, effects, told);
     if (auto copies = groups_ ? read_copies(*command, state) : std::nullopt) {
       copies->epoch = told.place.epoch;
       copies->place = {delivery.ring, delivery.sequence, delivery.index};

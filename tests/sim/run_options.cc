@@ -604,6 +604,28 @@ RunOptions draw_loads(std::uint64_t seed) {
   return o;
 }
 
+RunOptions draw_holds(std::uint64_t seed) {
+  base::Random random(seed ^ 0x686f6c6473U);
+  RunOptions o;
+  do {
+    o = random.chance(1, 8) ? draw_loads(random.u64()) : draw_basis(random);
+  } while (o.nodes > 5 || o.clients == 0 || o.poor_clock || !o.traffic.good_clocks || o.limits ||
+           o.many_holders > 0 || o.liars || o.core);
+  o.seed = seed;
+  o.workload = Workload::holds;
+  o.faulty_time += milliseconds(5000);
+  o.traffic.holds = o.traffic.long_holds = o.strike_at_delivery = true;
+  o.slow_disks |= random.chance(1, 4);
+  if (o.clients > 1 && random.chance(1, 2)) o.revoke_every = milliseconds(400);
+  if (o.disaster == Disaster::none && random.chance(1, 3)) o.wall_clocks = WallClocks::wrong;
+  if (o.restarts.orderly) return o;
+  o.crash_every = random.between(milliseconds(600), milliseconds(3000));
+  o.blackouts = random.chance(3, 4);
+  o.disk_errors |= random.chance(1, 3);
+  o.damages_holds = random.chance(1, 3);
+  return o;
+}
+
 // A restore of all disks undoes changes of the callers, so the only disaster is a lost majority.
 RunOptions draw_callers(std::uint64_t seed) {
   base::Random random(seed ^ 0x746f6b656e73u);
@@ -718,7 +740,8 @@ const std::map<std::string, Workload>& workloads() {
       {"lossy", Workload::lossy},       {"restarts", Workload::restarts},
       {"loads", Workload::loads},       {"ballast", Workload::ballast},
       {"backlogs", Workload::backlogs}, {"recovery", Workload::recovery},
-      {"callers", Workload::callers},   {"declines", Workload::declines}};
+      {"callers", Workload::callers},   {"declines", Workload::declines},
+      {"holds", Workload::holds}};
   return by_name;
 }
 
@@ -737,6 +760,7 @@ RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> wor
   if (workload == Workload::updates) return draw_updates(seed);
   if (workload == Workload::restarts) return draw_restarts(seed);
   if (workload == Workload::backlogs) return draw_backlogs(seed);
+  if (workload == Workload::holds) return draw_holds(seed);
   if (workload == Workload::loads) return draw_loads(seed);
   if (workload == Workload::ballast) return draw_ballast(seed);
   base::Random random(seed ^ 0x72696e676c6f636bu);
@@ -791,6 +815,7 @@ std::string RunOptions::to_string() const {
     text += lease_margin > Duration(0) ? " margin" : "";
     text += updates ? " updates" : "";
     text += disk_errors ? " disk-errors" : "";
+    text += damages_holds ? " damaged-holds" : "";
     text += aimed_faults ? " aimed-faults" : "";
     text += rules ? " rules" : users ? " users" : "";
     if (rule_change_every > Duration(0)) text += " rule_change_ms=" + ms(rule_change_every);

@@ -37,6 +37,7 @@ enum class Workload : std::uint8_t {
   ballast,   // As one of those above, with a large table, and with a bound on the work of a turn.
   callers,   // As `focused` or `disaster`, with commands and servers for the cluster's callers.
   declines,  // As `focused` or `cluster`, with daemons that decline rounds which others finish.
+  holds,     // As one of those above, with long minimum holds, cold starts and damaged files.
 
   // These have a fault plan, and the product's default time-outs and lease.
   sick,     // A minority of the votes is half alive.
@@ -71,6 +72,7 @@ struct Traffic {
   bool gateways = false;    // Some clients are gateways, or connect through a forwarding process.
   bool slots = false;       // Semaphores, also within transactions.
   bool holds = false;       // Some holders ask for a minimum hold.
+  bool long_holds = false;  // With `holds`: many do, and some holds last for seconds.
   bool good_clocks = true;  // All clocks are within the drift, so a hold has to last its time.
   bool writers = false;     // Clients ask for an exclusive lock on the name that others hoard.
   bool large_requests = false;  // Some requests of a probe fill a datagram.
@@ -209,6 +211,7 @@ struct RunOptions {
   bool slow_disks = false;
   bool sluggish_disks = false;  // Every write is slow.
   bool disk_errors = false;     // Writes fail for a while, and the daemon retries them.
+  bool damages_holds = false;   // A file of holds is sometimes damaged while its node is down.
   bool aimed_faults = false;    // Faults hit the moments that product code marks (aim.h).
   bool blackouts = false;       // A crash now and then takes all nodes at once.
   bool farewells = false;       // A node that goes down often leaves in good order.

@@ -103,6 +103,9 @@ STORAGE_COUNTERS = [
 CALLER_COUNTERS = [f"callers.{name}" for name in (
     "added", "removed", "restored", "change_refused", "command_interrupted", "accepted", "refused", "unavailable")]
 DECLINE_COUNTERS = ["declines.rounds", "declines.others_activated", "replica.attempts_refuted"]
+HOLD_COUNTERS = ["revoke.minimum_hold", "clocks.wrong_time", "members.changes_in_force", "disaster.restored", *(
+    f"holds.{name}" for name in ("restored", "times_restored", "not_stored", "write_failed", "file_damaged",
+                                 "in_closed_lockspace"))]
 UPDATE_COUNTERS = ["hold.complete_update_undone", "hold.partial_update_undone", "hold.confirmed_at_end",
                    "hold.confirmed_under_faults"]
 RESTART_COUNTERS = ["restarts.of_all", "restarts.of_some", "restarts.reboot", "restarts.file_cut", "restarts.file_damaged",
@@ -324,6 +327,8 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], CALLER_COUNTERS, "--workload", "callers")
     elif what == "declines":
         seeds(program, sys.argv[3], DECLINE_COUNTERS, "--workload", "declines")
+    elif what == "holds":
+        seeds(program, sys.argv[3], HOLD_COUNTERS, "--workload", "holds")
     elif what == "updates":
         seeds(program, sys.argv[3], UPDATE_COUNTERS, "--workload", "updates")
     elif what == "recovery":

@@ -212,6 +212,7 @@ RunResult World::run() {
   }
   if (http_checker_.violation()) found.push_back(*http_checker_.violation());
   if (saved_table_checker_.violation()) found.push_back(*saved_table_checker_.violation());
+  if (hold_checker_.violation()) found.push_back(*hold_checker_.violation());
   if (lease_checker_.violation()) found.push_back(*lease_checker_.violation());
   if (renewal_checker_.violation()) found.push_back(*renewal_checker_.violation());
   if (seal_checker_.violation()) found.push_back({"seal", *seal_checker_.violation()});
@@ -230,7 +231,7 @@ bool World::violated() {
   return !violations_.empty() || lock_checker_.violated() || barrier_checker_.violated() ||
          lease_checker_.violation() || http_checker_.violation() || seal_checker_.violation() ||
          renewal_checker_.violation() || saved_table_checker_.violation() ||
-         (groups_ && groups_->violation()) ||
+         hold_checker_.violation() || (groups_ && groups_->violation()) ||
          (processes_ && !processes_->checker().violations().empty()) ||
          (majority_checker_ && majority_checker_->violation());
 }
@@ -339,6 +340,8 @@ void World::count(const Client& client) {
 
 void World::step_to_next() {
   Occurrence next = queue_.pop();
+  if (!hold_checker_.is_idle() && !has_quorum())
+    hold_checker_.add_time_without_quorum(next.at - now_);
   now_ = next.at;
   ++events_;
   step(std::move(next));
@@ -384,6 +387,9 @@ void World::to_machine(const Occurrence& occurrence) {
       break;
     case Happening::record_written:
       end_write(occurrence.node, occurrence.number);
+      break;
+    case Happening::holds_written:
+      end_hold_write(occurrence.node, occurrence.number);
       break;
     case Happening::link_bytes:
     case Happening::link_ends:

@@ -27,6 +27,7 @@
 #include "tests/sim/event_queue.h"
 #include "tests/sim/evs_checker.h"
 #include "tests/sim/group_play.h"
+#include "tests/sim/hold_checker.h"
 #include "tests/sim/http_client.h"
 #include "tests/sim/lease_checker.h"
 #include "tests/sim/lock_checker.h"
@@ -207,6 +208,19 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   LeaseChecker::Waits waits_in(const lockd::State& table) const;
   void check_waits();
   void check_final_limit();
+
+  // Stored minimum holds: holds.cc.
+  void on_hold_write(std::size_t node, std::uint64_t number) override;
+  void end_hold_write(std::size_t node, std::uint64_t number);
+  void damage_holds(std::size_t node);
+  bool has_quorum() const;
+  void note_restoration(const std::vector<base::Processor>& members,
+                        const lockd::Activate& activate, std::uint64_t epoch);
+  void read_hold_changes(const lockd::Command::Body& command, const lockd::State& state,
+                         const lockd::Effects& effects, Applied& applied);
+  void read_hold_answers(const lockd::State& state, const lockd::Effects& effects);
+  void check_holds(const lockd::Command::Body& command, const lockd::State& state,
+                   const lockd::Effects& effects, Applied& applied);
 
   // Revocations: revocations.cc.
   std::size_t revoker() const;  // This client is root in runs that have them.
@@ -391,7 +405,13 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   OrderedPlace newest_place_;  // No node has applied a later command.
   HttpChecker http_checker_;
   SavedTableChecker saved_table_checker_;
-  std::optional<MajorityChecker> majority_checker_;  // In runs with a fault plan.
+  HoldChecker hold_checker_{options_.traffic.good_clocks && !options_.poor_clock &&
+                            !options_.has_backlogs() && !options_.has_ballast};
+  OrderedPlace newest_hold_place_;
+  std::set<std::uint64_t> restoring_epochs_;
+  base::Random holds_random_{options_.seed ^ 0x686f6c6473U};
+  std::map<std::size_t, Duration> holds_fail_until_;  // By machine.
+  std::optional<MajorityChecker> majority_checker_;   // In runs with a fault plan.
   std::vector<Sickness> sickness_;
   BarrierPlan barrier_plan_;
   Resources resources_;

@@ -147,6 +147,9 @@ ringlock_test(lockd_leases_test MUTABLE
     lockd/clients/revocation_test.cc
     lockd/state/leases_test.cc
   LINKS test_cluster)
+ringlock_test(lockd_holds_test MUTABLE
+  SOURCES lockd/clients/stored_holds_test.cc lockd/replica/hold_log_test.cc lockd/state/hold_storage_test.cc
+  LINKS test_cluster)
 ringlock_test(lockd_http_test MUTABLE
   SOURCES lockd/clients/http_calls_test.cc lockd/state/http_barriers_test.cc
     lockd/state/http_test.cc

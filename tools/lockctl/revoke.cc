@@ -191,14 +191,16 @@ class Revocation {
     if (error == 0) return {};
     if (error == LOCK_ERROR_NOT_FOUND) return base::error(has_ended(grant.token()));
     if (error == LOCK_ERROR_BUSY) return base::error(has_other_locks());
-    if (error == LOCK_ERROR_LOST || is_transient(error)) {
+    const Failure failure = liblock::reports::failure_of_hold(error, session->get(), socket_);
+    if (failure.reason != liblock::reports::kHoldNotStored &&
+        (error == LOCK_ERROR_LOST || is_transient(error))) {
       return base::error(Failure{
           kUnavailable,
           "the daemon or the quorum was lost, so it is unknown whether the grant was revoked; "
           "repeat the command with --token " +
               std::to_string(grant.token())});
     }
-    return base::error(failure_of(error, session->get(), socket_));
+    return base::error(failure);
   }
 
   // The statement is about the holder's own machine, which need not be a node.

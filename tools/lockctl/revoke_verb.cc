@@ -10,7 +10,8 @@ constexpr const char* kRevokeFooter = R"(Examples:
   lockctl revoke backup --token 4711     revokes exactly this grant, without asking
 
 The cluster stops renewing the holder's lease. The lock is released when the holder exits, or at the
-latest when its lease has expired. The command waits for that. It also ends a minimum hold.
+latest when its lease has expired. The command waits for that. It also ends a minimum hold, and
+waits until a majority of the nodes has stored that.
 In a retaining lockspace the lock is retained instead, and the command says how to free it.
 
 All locks of a program share one lease, so the holder loses its other locks too. A program that hangs
@@ -25,7 +26,8 @@ Exit codes:
   64 the grant was not confirmed, or --token is needed
   75 the holder has other locks and --force is missing, it has not stopped, or the wait timed out
   79 the grant has already ended, so nothing was revoked
-  69 no daemon or no quorum; 77 permission, 78 lockd is too old, 70 internal)";
+  69 no daemon, no quorum, or the disks could not store the end of a minimum hold
+  77 permission, 78 lockd is too old, 70 internal)";
 
 std::string checked_fencing_token(const std::string& text) {
   return number_of(text) ? "" : "expected a fencing token, as \"lockctl show\" prints it";

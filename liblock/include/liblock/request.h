@@ -294,11 +294,14 @@ LOCK_API int lock_release_nowait(lock_client* client, const lock_grant* grant, u
 
 /* Sets a minimum hold on an exclusive lock. If the lock is released or lost within duration_ms, or
  * its process exits, the cluster keeps the resource locked for the rest of that time. The hold
- * counts against the user's locks, and does not survive a cold start. Only an administrator can end
- * it early. The call blocks for up to answer_timeout_ms.
+ * counts against the user's locks, and only an administrator can end it early. The call returns
+ * when a majority of the nodes has the hold on disk, so that it survives a cold start. It blocks
+ * for up to answer_timeout_ms. Do not start the job if it fails.
  *
  * Errors:
  *  - LOST: the lock is not held.
+ *  - NOT_QUORATE: there is no quorum, or no majority could store the hold within 4.5 seconds. In
+ *    the second case the hold was removed, and lock_advice() says so.
  *  - INVALID: the lock is shared, has a range or is a permit of a semaphore, or the time is 0 or
  *    above LOCK_KEEP_MS_MAX.
  */

@@ -57,7 +57,8 @@ class Once(Lock):
             yield 0, _RETRY_INTERVAL
         keeping = Ticket()
         status = liblock.lock_ticket_keep(keeping.number, held._ticket.number, math.ceil(self._at_least * 1000))
-        yield from keeping.succeed(status, deadline)
+        # Giving up now could leave a hold without a job, so the disks get their full time.
+        yield from keeping.succeed(status, max(deadline, time.monotonic() + self._client.answer_timeout))
         return held
 
     def _is_busy(self, session: Session, check: Ticket, deadline: float) -> Steps[bool]:

@@ -12,7 +12,7 @@ import time
 import typing
 
 from . import library
-from .errors import LockError, error_of
+from .errors import LockError, error_of, reworded
 from .http.core.exchanges import Promise
 from .http.core.lease import Loss
 from .library import PENDING, liblock
@@ -67,7 +67,8 @@ class Ticket:
     def error(self, status: int) -> LockError:
         if status == library.NOT_HELD:
             return LockError(library.CANCELLED, "this client was closed")
-        return error_of(status, self.advice())
+        advice = self.advice()
+        return reworded(status, advice) if advice and status == library.NOT_QUORATE else error_of(status, advice)
 
     def advice(self) -> str:
         advice = ctypes.create_string_buffer(1024)

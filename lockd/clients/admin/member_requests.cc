@@ -294,6 +294,11 @@ protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, 
   if (replica_.awaits_change()) {
     return say(ChangeOutcome::under_way, "the change has been submitted");
   }
+  if (table->next_members() != membership.wanted) {
+    return say(ChangeOutcome::under_way,
+               "a majority of the new members has yet to store the minimum holds; if this lasts, "
+               "\"lockctl doctor\" names the disks that fail");
+  }
 
   if (wish.kind == Kind::add) {
     std::string why = what_keeps_out(now, replica_, wish.node);

@@ -129,8 +129,11 @@ void HttpCalls::on(Instant now, ConnectionId id, const protocol::HttpOperate& op
   Call* call = admit(now, id, operate, operate.key, operate.operations.size());
   if (call == nullptr) return;
   const bool is_overdue = replica_.is_overdue(now, operate.key.session);
+  const State* table = replica_.last_table();
+  const bool stores_holds = table != nullptr && table->has(base::feature::stored_holds);
   for (std::size_t i = 0; i < operate.operations.size(); ++i) {
-    const HttpOperation& operation = operate.operations[i];
+    HttpOperation operation = operate.operations[i];
+    if (operation.keeps() && !stores_holds) operation.kind = HttpOperation::Kind::keep;
     const auto denial = operation.starts_request()
                             ? permissions_.why_denied(id, operation.lockspace, operation.resource)
                             : std::nullopt;
@@ -138,9 +141,10 @@ void HttpCalls::on(Instant now, ConnectionId id, const protocol::HttpOperate& op
       ++statistics_.requests_denied;
       call->outcomes[i].denial = denial->substr(0, protocol::HttpResult::kShortAdviceBytesMax);
     }
-    outbox_.submit(now, OperateHttp{HttpTicket{base::value(call->ticket) + i}, call->credentials,
-                                    operate.acknowledged, operation, denial.has_value(),
-                                    operation.lost || is_overdue});
+    const bool is_lost = operation.lost || is_overdue;
+    outbox_.submit(
+        now, OperateHttp{HttpTicket{base::value(call->ticket) + i}, call->credentials,
+                         operate.acknowledged, std::move(operation), denial.has_value(), is_lost});
   }
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "lockd/clients/locks/refusal_advice.h"
 #include "lockd/replica/table_report.h"
 
 namespace lockd {
@@ -23,6 +24,10 @@ HttpResult result_of_status(RequestId lock, Status status) {
       return {lock, HttpResult::State::busy};
     case Status::done:
       return {lock, HttpResult::State::kept};
+    case Status::storing:
+      return {lock, HttpResult::State::waiting};
+    case Status::not_stored:
+      return failure(HttpError::unavailable, unstored_hold_advice(true));
     case Status::released:
       return {lock, HttpResult::State::released};
     case Status::different:
@@ -76,6 +81,16 @@ HttpResult present_state(const State& table, SessionId session, RequestId lock) 
   return result_of_status(lock, is_forgotten ? Status::released : Status::too_many_locks);
 }
 
+// A later request that has to wait must not hide the outcome of the hold.
+HttpResult event_of(const State& table, SessionId session, RequestId lock) {
+  const HttpRequest& request = *table.http_sessions().find(session)->find(lock);
+  HttpResult present = present_state(table, session, lock);
+  if (!request.reports_hold || request.hold_status == Status::storing) return present;
+  HttpResult result = result_of_status(lock, request.hold_status);
+  result.wanted = present.wanted;
+  return result;
+}
+
 // Whether a program or a minimum hold has the lock. liblock/client/busy_check.h has the same rule
 // for clients, which cannot read the table.
 bool is_job_taken(const State& table, const HttpOperation& once) {
@@ -110,6 +125,14 @@ std::optional<HttpResult> http_result(const State& table, const Session& session
     return HttpResult{.lock = operation.lock,
                       .error = HttpError::gone,
                       .advice = revocation_of(table, session.id)};
+  }
+  if (applied == Status::storing) {
+    const HttpRequest* request = table.http_sessions().find(session.id)->find(operation.lock);
+    if (request == nullptr) return result_of_status(operation.lock, Status::no_such_lock);
+    const bool has_event =
+        request->reports_hold && operation.kind == HttpOperation::Kind::keep_async;
+    if (request->hold_status == Status::storing && !has_event) return std::nullopt;
+    return result_of_status(operation.lock, request->hold_status);
   }
   if (applied == Status::too_late) return present_state(table, session.id, operation.lock);
   if (!operation.starts_request() || applied == Status::different ||
@@ -165,7 +188,7 @@ std::vector<HttpResult> http_events(const State& table, const liblock::protocol:
   const auto& events = table.http_sessions().find(session)->events;
   for (auto event = events.upper_bound(poll.after);
        event != events.end() && results.size() < liblock::protocol::kHttpEventsMax; ++event) {
-    results.emplace_back(present_state(table, session, event->second)).event = event->first;
+    results.emplace_back(event_of(table, session, event->second)).event = event->first;
   }
   return results;
 }

@@ -142,4 +142,12 @@ std::string refusal_advice(const State& table, SessionId session, const Command:
   return found == nullptr ? std::string() : std::visit(RefusalAdvice(table, *found, status), asked);
 }
 
+const char* unstored_hold_advice(bool begins) {
+  return begins ? "no majority of the nodes could store the minimum hold in time, so it was "
+                  "removed; \"lockctl doctor\" names the disks that fail or are slow"
+                : "the minimum hold has ended, but no majority of the nodes could store that in "
+                  "time, so a cold start may bring it back; \"lockctl doctor\" names the disks "
+                  "that fail or are slow";
+}
+
 }  // namespace lockd

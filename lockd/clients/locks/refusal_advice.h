@@ -1,4 +1,4 @@
-// Explains the table's refusals that concern retained locks or byte ranges.
+// Explains the table's refusals that concern retained locks, byte ranges or minimum holds.
 #pragma once
 
 #include <string>
@@ -11,5 +11,8 @@ namespace lockd {
 // refused the request.
 std::string refusal_advice(const State& table, SessionId session, const Command::Body& asked,
                            Status status);
+
+// Explains Status::not_stored, for a request that was to begin a minimum hold or to end one.
+const char* unstored_hold_advice(bool begins);
 
 }  // namespace lockd

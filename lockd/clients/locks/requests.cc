@@ -346,6 +346,7 @@ Requests::Next Requests::on(Instant now, SessionSlot& slot, const Reply& reply) 
   // Not answers: the slot is about to be resumed, or another has the session.
   const Status status = reply.status;
   if (status == Status::not_attached || status == Status::stale_generation) return {};
+  if (status == Status::storing) return {};
   if (status == Status::session_lost) {
     slot.unanswered.erase(found);
     return SessionGone{};
@@ -443,6 +444,10 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
       return std::holds_alternative<JoinLockspace>(asked) ? LimitAdvice::on_lockspaces(table)
                                                           : limit_advice_.on_locks(now, table);
     }
+    case Status::not_stored: {
+      const auto* keep = std::get_if<KeepLock>(&asked);
+      return unstored_hold_advice(keep != nullptr && keep->has_valid_time());
+    }
     case Status::too_many_requests:
       return "too many requests are unacknowledged; wait for replies to earlier ones";
     case Status::too_many_arrivals:
@@ -508,6 +513,19 @@ void Requests::tell_waiting(Instant now, SessionSlot& slot) {
     waits_.end(slot, request);
     answer_from_table(now, slot, request, wanted);
   }
+}
+
+void Requests::tell_stored(Instant now, SessionSlot& slot) {
+  const Session* session = replica_.table()->find(slot.id);
+  if (session == nullptr || MUTANT("stored_hold_misses_loaded_table")) return;
+  std::vector<Reply> replies;
+  for (const auto& [request, body] : slot.unanswered) {
+    const bool may_wait =
+        std::holds_alternative<KeepLock>(body) || std::holds_alternative<Revoke>(body);
+    if (const Reply* reply = may_wait ? session->reply(request) : nullptr)
+      replies.push_back(*reply);
+  }
+  for (const Reply& reply : replies) on(now, slot, reply);
 }
 
 void Requests::end_waits(Instant now, std::size_t time_outs_max) {

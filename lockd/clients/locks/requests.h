@@ -87,6 +87,9 @@ class Requests {
   // an old table or withheld while the session was an orphan.
   void tell_waiting(Instant now, SessionSlot& slot);
 
+  // Answers the requests that waited for the disks, if their outcome was lost with an old table.
+  void tell_stored(Instant now, SessionSlot& slot);
+
   // Cancels waits that have timed out, and one that a search has found to be deadlocked.
   void end_waits(Instant now, std::size_t time_outs_max);
 

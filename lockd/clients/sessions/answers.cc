@@ -64,6 +64,9 @@ protocol::Answer answer_to(Status status, bool to_cancel) {
       return protocol::Answer::inside;
     case Status::full:
       return protocol::Answer::full;
+    case Status::not_stored:
+      return protocol::Answer::not_quorate;
+    case Status::storing:
     case Status::already_answered:
     case Status::not_attached:
     case Status::stale_generation:

@@ -48,8 +48,8 @@ DiskProbe::~DiskProbe() {
   CHECK(!busy_);
 }
 
-void DiskProbe::attend(base::Duration now, base::Duration record_write) {
-  sync_time_ = std::max({sync_time_, record_write, busy_ ? now - begun_ : base::Duration::zero()});
+void DiskProbe::attend(base::Duration now, base::Duration other_write) {
+  sync_time_ = std::max({sync_time_, other_write, busy_ ? now - begun_ : base::Duration::zero()});
   if (busy_ || now < begun_ + kInterval) return;
   busy_ = true;
   begun_ = now;

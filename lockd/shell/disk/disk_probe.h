@@ -31,9 +31,9 @@ class DiskProbe {
   DiskProbe(const DiskProbe&) = delete;
   DiskProbe& operator=(const DiskProbe&) = delete;
 
-  // Starts a write in a worker if one is due. `record_write` is the age of the record's write in
+  // Starts a write in a worker if one is due. `other_write` is the age of any other write in
   // progress, which is a measurement too. Call this at least once a second.
-  void attend(base::Duration now, base::Duration record_write);
+  void attend(base::Duration now, base::Duration other_write);
 
   bool busy() const { return busy_; }
   bool is_failing() const { return failing_; }

@@ -14,8 +14,8 @@ constexpr std::uint64_t kPauseMilliseconds = 200;
 
 }  // namespace
 
-DiskWriter::DiskWriter(uv_loop_t& loop, RecordStore& store, Log& log, Ended ended)
-    : loop_(loop), store_(store), log_(log), ended_(std::move(ended)), pause_(new uv_timer_t) {
+DiskWriter::DiskWriter(uv_loop_t& loop, Log& log, Messages messages)
+    : loop_(loop), log_(log), messages_(messages), pause_(new uv_timer_t) {
   CHECK(uv_timer_init(&loop_, pause_) == 0);
   work_.data = pause_->data = this;
 }
@@ -25,10 +25,11 @@ DiskWriter::~DiskWriter() {
   evs::net::close_and_delete(pause_);
 }
 
-void DiskWriter::write(RecordWrite write) {
+void DiskWriter::write(Write write, Ended ended) {
   CHECK(!busy_);
   busy_ = true;
   write_ = std::move(write);
+  ended_ = std::move(ended);
   begin();
 }
 
@@ -46,7 +47,7 @@ void DiskWriter::begin() {
       &loop_, &work_,
       [](uv_work_t* work) {
         auto& self = *static_cast<DiskWriter*>(work->data);
-        self.result_ = self.store_.write(self.write_.record);
+        self.result_ = self.write_();
       },
       [](uv_work_t* work, int) { static_cast<DiskWriter*>(work->data)->end(); });
   CHECK(queued == 0);
@@ -58,14 +59,14 @@ void DiskWriter::end() {
   if (!result_) {
     ++failures_;
     failing_ = true;
-    log_.repeated(LogLevel::error, "cannot write the voting record; retrying",
-                  {{"cause", result_.error()}});
+    log_.repeated(LogLevel::error, messages_.failed, {{"cause", result_.error()}});
   } else if (std::exchange(failing_, false)) {
-    log_.info("voting record written after retrying");
+    log_.info(messages_.recovered);
   }
   if (result_ || given_up_) {
     busy_ = false;
-    ended_(write_.id, result_.has_value());
+    write_ = nullptr;
+    std::exchange(ended_, nullptr)(result_.has_value());
     return;
   }
   uv_timer_start(

@@ -1,6 +1,6 @@
-// Writes voting records durably, one at a time, in a worker thread. A failed write is retried until
-// it succeeds. A temporarily full disk therefore looks like a slow disk to the replica, and the
-// node loses its vote only while the disk is full.
+// Writes to one file durably, one write at a time, in a worker thread. A failed write is retried
+// until it succeeds. A temporarily full disk therefore looks like a slow disk to the replica, and
+// the node loses its vote only while the disk is full.
 #pragma once
 
 #include <uv.h>
@@ -11,19 +11,26 @@
 
 #include "base/histogram.h"
 #include "base/result.h"
-#include "lockd/record/record_keeper.h"
-#include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/log/log.h"
 
 namespace lockd {
 
 class DiskWriter {
  public:
+  // The worker calls this until it succeeds.
+  using Write = std::function<base::Result<void, std::string>()>;
+
   // Called from the loop when a write completes. `durable` can be false only after give_up().
-  using Ended = std::function<void(std::uint64_t id, bool durable)>;
+  using Ended = std::function<void(bool durable)>;
+
+  // The lines in the log for a failure, and for the first success after it.
+  struct Messages {
+    const char* failed;
+    const char* recovered;
+  };
 
   // The arguments must outlive this object, and the loop must run once more before it is closed.
-  DiskWriter(uv_loop_t& loop, RecordStore& store, Log& log, Ended ended);
+  DiskWriter(uv_loop_t& loop, Log& log, Messages messages);
   ~DiskWriter();  // The writer must not be busy.
   DiskWriter(const DiskWriter&) = delete;
   DiskWriter& operator=(const DiskWriter&) = delete;
@@ -31,11 +38,12 @@ class DiskWriter {
   bool busy() const { return busy_; }
 
   // The writer must not be busy.
-  void write(RecordWrite write);
+  void write(Write write, Ended ended);
 
   // Stops retrying. A write in progress still completes.
   void give_up();
 
+  bool is_failing() const { return failing_; }
   std::uint64_t failures() const { return failures_; }
 
   // How long each write took, until it was on the disk.
@@ -51,12 +59,12 @@ class DiskWriter {
   void end();
 
   uv_loop_t& loop_;
-  RecordStore& store_;
   Log& log_;
+  Messages messages_;
   Ended ended_;
   uv_work_t work_{};
   uv_timer_t* pause_;
-  RecordWrite write_;
+  Write write_;
   base::Result<void, std::string> result_;
   bool busy_ = false;
   bool working_ = false;

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <system_error>
@@ -35,11 +36,13 @@ bool is_same_file(const FileMark& recorded, const FileMark& found) {
   return agree(recorded.inode, found.inode) && agree(recorded.born, found.born);
 }
 
-base::Result<FileContent, int> read_content(const std::string& path) {
+base::Result<FileContent, int> read_content(const std::string& path, std::size_t bytes_max) {
   const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
   if (!file && errno == ENOENT) return FileContent{};
   if (!file) return base::error(int{errno});
-  base::Buffer bytes(kSetRecordFileBytes);
+  struct stat status {};
+  if (fstat(file.get(), &status) != 0) return base::error(int{errno});
+  base::Buffer bytes(std::min(static_cast<std::size_t>(status.st_size), bytes_max));
   std::size_t size = 0;
   while (size < bytes.size()) {
     const ssize_t got =
@@ -51,6 +54,17 @@ base::Result<FileContent, int> read_content(const std::string& path) {
   }
   bytes.resize(size);
   return FileContent{std::move(bytes), mark_of(file.get())};
+}
+
+int write_and_sync(int fd, std::size_t offset, base::Bytes bytes) {
+  while (!bytes.empty()) {
+    const ssize_t written = pwrite(fd, bytes.data(), bytes.size(), static_cast<off_t>(offset));
+    if (written < 0 && errno == EINTR) continue;
+    if (written < 0) return errno;
+    offset += static_cast<std::size_t>(written);
+    bytes = bytes.subspan(static_cast<std::size_t>(written));
+  }
+  return fdatasync(fd) == 0 ? 0 : errno;
 }
 
 std::string read_failure(const std::string& path, int error) {

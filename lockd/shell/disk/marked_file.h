@@ -1,6 +1,7 @@
-// Reads a file together with the metadata that distinguishes it from a copy.
+// Reads and writes the daemon's files, and reads the metadata that distinguishes one from a copy.
 #pragma once
 
+#include <cstddef>
 #include <string>
 
 #include "base/bytes.h"
@@ -23,7 +24,11 @@ bool is_same_file(const FileMark& recorded, const FileMark& found);
 
 // Fails with errno. A file that is missing, or is a directory, has no bytes. Any other failure says
 // nothing about what the file holds, so the caller must not take it for a damaged record.
-base::Result<FileContent, int> read_content(const std::string& path);
+base::Result<FileContent, int> read_content(const std::string& path,
+                                            std::size_t bytes_max = kSetRecordFileBytes);
+
+// Returns an errno, or 0 once the bytes are durable.
+int write_and_sync(int fd, std::size_t offset, base::Bytes bytes);
 
 std::string read_failure(const std::string& path, int error);
 

@@ -46,17 +46,8 @@ base::Result<Found, std::string> find_record(const std::string& path) {
 
 // Errno of what failed; 0 if it is durable.
 int write_slot(int fd, const Record& record) {
-  const base::Buffer slot = encode_set_record(record, mark_of(fd));
-  base::Bytes left = slot;
-  std::size_t at = slot_of(record.generation) * kSetRecordSlotBytes;
-  while (!left.empty()) {
-    const ssize_t written = pwrite(fd, left.data(), left.size(), static_cast<off_t>(at));
-    if (written < 0 && errno == EINTR) continue;
-    if (written < 0) return errno;
-    at += static_cast<std::size_t>(written);
-    left = left.subspan(static_cast<std::size_t>(written));
-  }
-  return fdatasync(fd) == 0 ? 0 : errno;
+  return write_and_sync(fd, slot_of(record.generation) * kSetRecordSlotBytes,
+                        encode_set_record(record, mark_of(fd)));
 }
 
 // Writes a new file of the same name, so that an older copy which is put there later is in the

@@ -43,7 +43,7 @@ std::vector<protocol::HttpAnswer> DaemonLink::receive(Instant now, base::Bytes b
     } else if (auto* answer = std::get_if<protocol::HttpAnswer>(&*response)) {
       answers.push_back(std::move(*answer));
     } else if (const auto* welcome = std::get_if<protocol::Welcome>(&*response)) {
-      is_welcomed_ = true;
+      version_ = welcome->version;
       if (const auto too_old = protocol::refusal_of_old_daemon(welcome->version))
         on_refusal(*too_old);
     } else if (const auto* refused = std::get_if<protocol::Refused>(&*response)) {

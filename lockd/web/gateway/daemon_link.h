@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/features.h"
 #include "liblock/protocol/codec.h"
 #include "lockd/web/gateway/calls.h"
 
@@ -16,7 +17,8 @@ class DaemonLink {
   DaemonLink(Instant now, const std::string& caller);
 
   // Messages may be sent only while the link is ready.
-  bool is_ready() const { return is_welcomed_ && !failure_; }
+  bool is_ready() const { return version_ != 0 && !failure_; }
+  bool knows(const base::Feature& feature) const { return version_ >= feature.version; }
   void send(const protocol::Request& request);
   std::optional<base::Buffer> poll_transmit();
   std::vector<protocol::HttpAnswer> receive(Instant now, base::Bytes bytes);
@@ -33,7 +35,7 @@ class DaemonLink {
 
   protocol::FrameCutter frames_{protocol::kResponseBytesMax};
   base::Buffer unsent_;
-  bool is_welcomed_ = false;
+  base::ProtocolVersion version_ = 0;  // It is 0 until the daemon has answered the greeting.
   bool awaits_bytes_ = true;
   Duration next_check_;
   std::optional<Refusal> failure_;

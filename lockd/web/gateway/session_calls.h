@@ -55,6 +55,9 @@ struct Operate {
   // The reply is then an HttpResult without an error, or a Refusal. A repeated lock request waits
   // for its grant.
   bool is_single = false;
+
+  // The client accepts `waiting` as the result of a keep, and then gets an event.
+  bool keeps_async = false;
 };
 
 struct PollEvents {

@@ -1,6 +1,7 @@
 #include "lockd/web/gateway/session_relay.h"
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 namespace lockd::web::gateway {
@@ -39,11 +40,14 @@ protocol::Request message_of(std::uint64_t call, const ReadOutcome& read,
       {call, read.key}, 0, read.arrival, static_cast<std::uint32_t>(first_value)};
 }
 
-protocol::Request message_of(std::uint64_t call, const Operate& operate) {
+protocol::Request message_of(std::uint64_t call, const Operate& operate, bool keeps_async) {
   protocol::HttpOperate message{{call, operate.key}, operate.acknowledged, {}};
   for (const auto& operation : operate.operations) {
-    if (const auto* valid = std::get_if<HttpOperation>(&operation))
-      message.operations.push_back(*valid);
+    const auto* valid = std::get_if<HttpOperation>(&operation);
+    if (valid == nullptr) continue;
+    message.operations.push_back(*valid);
+    if (valid->keeps() && keeps_async)
+      message.operations.back().kind = HttpOperation::Kind::keep_async;
   }
   return message;
 }
@@ -109,8 +113,15 @@ void SessionRelay::send_queued(std::set<CallId>& queue) {
     if (commands > 0) commands_by_call_.emplace(id, commands);
     commands_ += commands;
     queue.erase(id);
-    link_.send(
-        std::visit([id](const auto& one) { return message_of(base::value(id), one); }, call));
+    const auto message = [&]<typename One>(const One& one) {
+      if constexpr (std::is_same_v<One, Operate>) {
+        return message_of(base::value(id), one,
+                          one.keeps_async && link_.knows(base::feature::stored_holds));
+      } else {
+        return message_of(base::value(id), one);
+      }
+    };
+    link_.send(std::visit(message, call));
   }
 }
 

@@ -133,6 +133,12 @@ bool reports_loss(const ApiRequest& request) {
   return lost == "true";
 }
 
+bool asks_for_async_keep(const ApiRequest& request) {
+  const std::string keep = request.argument("keep");
+  if (!keep.empty() && keep != "async") throw std::invalid_argument("keep must be async");
+  return !keep.empty();
+}
+
 gateway::ClientClock clock_of(const ApiRequest& request) {
   const std::string clock = request.header("Ringlock-Clock");
   return clock == "raw" || clock == "shortened" ? gateway::ClientClock::protected_from_slew

@@ -74,8 +74,9 @@ std::string leader_value(BodyFields& fields);
 // Reads all fields of an arrival at a barrier, except for its time-out.
 gateway::Arrive arrival_in(BodyFields& fields);
 
-// It is part of the query.
+// These are part of the query.
 bool reports_loss(const ApiRequest& request);
+bool asks_for_async_keep(const ApiRequest& request);
 
 // It is a header. An unknown value counts as none.
 gateway::ClientClock clock_of(const ApiRequest& request);

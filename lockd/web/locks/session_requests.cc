@@ -164,6 +164,7 @@ gateway::Call parse_batch(RouteInput& in) {
                             " operations; send the others in the next one");
   batch.operations.reserve(operations.size());
   for (nlohmann::json& json : operations) batch.operations.push_back(operation_or_result(json));
+  batch.keeps_async = asks_for_async_keep(in.request);
   if (operations.size() > protocol::kHttpOperationsWithValuesMax &&
       std::ranges::any_of(batch.operations, has_value))
     throw std::length_error("a batch with a campaign or an arrival must have at most " +

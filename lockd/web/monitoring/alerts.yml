@@ -118,7 +118,7 @@ groups:
         expr: time() - max by (job, cluster) (ringlock_table_lost_timestamp_seconds > 0) < 900
         labels: {severity: critical}
         annotations:
-          summary: "The cluster has started cold, so all locks and minimum holds were lost"
+          summary: "The cluster has started cold, so all locks were lost"
           description: "No node had kept or saved the lock table. Check the jobs that were running. \"lockctl cold-start\" shows when locks are granted again."
 
       # Time alone ends none of these three. The delays leave room for automatic fencing and repair.

@@ -45,6 +45,7 @@ struct Client {
   Pause retry;                         // Between two tries, where nobody is told of his turn.
   std::size_t connections = 0;         // So many that the clients share; 0: each has its own.
   bool hasty = false;                  // Does not wait for the word that a lock is given back.
+  bool runs_jobs = false;              // Each name stays taken for a while, and that is stored.
 
   // Client after client is at the next server.
   const std::string& address() const { return addresses[(number - 1) % addresses.size()]; }

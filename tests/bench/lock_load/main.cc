@@ -1,13 +1,14 @@
 // lock_load: clients of a lock service for tests/bench/locks_vs_peers.
 //
-//   lock_load CLIENTS known|hasty|fresh|unawaited|one|threads|shared|idle SECONDS PAUSE_US PAUSE_US
-//   ADDRESS...
+//   lock_load CLIENTS known|hasty|fresh|unawaited|one|threads|shared|idle|once|paced SECONDS
+//   PAUSE_US PAUSE_US ADDRESS...
 //
 // With `threads` each client is a thread with blocking calls, and with `shared` eight threads have
 // one connection. The pause, between its least and its most: before a client tries again whom
 // nobody tells of his turn, and with `one` before it asks again. What the line of the answer says
 // is in cycles.h. With `idle` a client pauses after each cycle, and the output is the time of each
 // acquisition in milliseconds. `unawaited` is like `fresh`, but no client waits for a release.
+// `once` starts a scheduled job with each new name, and `paced` only locks it. Both then pause.
 #include <cstdio>
 
 #include "tests/bench/load/program.h"
@@ -21,16 +22,18 @@ constexpr std::size_t kClientsMost = 200;
 Names names_of(const std::string& word) {
   for (const char* known : {"known", "hasty", "threads", "shared"})
     if (word == known) return Names::known;
-  if (word == "fresh" || word == "unawaited" || word == "idle") return Names::fresh;
+  for (const char* fresh : {"fresh", "unawaited", "idle", "once", "paced"})
+    if (word == fresh) return Names::fresh;
   if (word == "one") return Names::one;
-  throw load::Usage(word + ": not known, hasty, fresh, unawaited, one, threads, shared or idle");
+  throw load::Usage(
+      word + ": not known, hasty, fresh, unawaited, one, threads, shared, idle, once or paced");
 }
 
 void run(const std::vector<std::string>& words) {
   if (words.size() < 6)
     throw load::Usage(
-        "CLIENTS known|hasty|fresh|unawaited|one|threads|shared|idle SECONDS PAUSE_US PAUSE_US "
-        "ADDRESS...");
+        "CLIENTS known|hasty|fresh|unawaited|one|threads|shared|idle|once|paced SECONDS "
+        "PAUSE_US PAUSE_US ADDRESS...");
   Cycles cycles;
   cycles.clients = load::count_of(words[0], 1, kClientsMost);
   cycles.names = names_of(words[1]);
@@ -47,7 +50,9 @@ void run(const std::vector<std::string>& words) {
     *limit = load::time_of(word, std::chrono::microseconds(1), std::chrono::seconds(1));
   if (client.retry.least > client.retry.most)
     throw load::Usage("the least pause is longer than the longest");
-  if (client.contended || words[1] == "idle") cycles.pause = client.retry;
+  client.runs_jobs = words[1] == "once";
+  if (client.contended || client.runs_jobs || words[1] == "idle" || words[1] == "paced")
+    cycles.pause = client.retry;
   load::Loop loop;
   const auto make = [&](std::size_t number) {
     client.number = number;

@@ -16,7 +16,9 @@ namespace etcd = peers::etcd;
 class EtcdLocks : public Locks {
  public:
   EtcdLocks(load::Loop& loop, const Client& client)
-      : contended_(client.contended), server_(loop, client.address()) {
+      : contended_(client.contended),
+        runs_jobs_(client.runs_jobs),
+        server_(loop, client.address()) {
     etcd::LeaseGrantRequest request;
     request.set_ttl(load::kSessionTime / std::chrono::seconds(1));
     call<etcd::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request,
@@ -44,6 +46,7 @@ class EtcdLocks : public Locks {
   }
 
   void release(Done released) override {
+    if (runs_jobs_) return released();  // The key ends with its lease.
     etcd::KeyRequest request;
     request.set_key(key_);
     call<etcd::Nothing>(contended_ ? "/v3lockpb.Lock/Unlock" : "/etcdserverpb.KV/DeleteRange",
@@ -74,6 +77,7 @@ class EtcdLocks : public Locks {
   }
 
   bool contended_;
+  bool runs_jobs_;
   std::int64_t lease_ = 0;
   std::string key_;  // Of the lock that is held.
   peers::Grpc server_;

@@ -67,7 +67,9 @@ while read -ra w; do
     release) if release; then echo ok; else echo error lost; fi;;
     once)
       if take once "${w[1]}" ""; then
-        call --fail --json "{\"at_least_ms\":${w[2]}}" "$url/v1/holds/$id/keep" >/dev/null && release && echo true
+        line=$(call --json "{\"at_least_ms\":${w[2]}}" "$url/v1/holds/$id/keep")
+        error=$(field error)
+        if release && [[ ! $error ]]; then echo true; else echo "error ${error:-lost}"; fi
       else
         [[ $(field error) == busy ]] && echo false
       fi;;

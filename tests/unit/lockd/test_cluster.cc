@@ -161,6 +161,7 @@ Cluster::Cluster(std::size_t nodes, bool witness_last, Format reads, std::uint64
   nodes_.resize(nodes);
   for (std::size_t i = 0; i < nodes; ++i) {
     nodes_[i].record = initial_record(config_.cluster, {}, config_.nodes[i].id);
+    for (base::Buffer& file : nodes_[i].hold_files) file.assign_range(kEndOfHolds);
     start(i);
   }
 }
@@ -170,7 +171,7 @@ void Cluster::limit_looks(std::size_t looks) {
   for (std::size_t node = 0; node < nodes_.size(); ++node) start(node);
 }
 
-void Cluster::start(std::size_t index) {
+void Cluster::start(std::size_t index, base::Bytes saved_table) {
   Node& node = nodes_[index];
   ReplicaConfig config = config_;
   config.self = config_.nodes[index].id;
@@ -196,9 +197,42 @@ void Cluster::start(std::size_t index) {
       counters.push_back({"of_node_" + std::to_string(i), i});
   };
   node.daemon = std::make_unique<Daemon>(settings, node.self, node.record, draw_secret);
+  set_wall_clock(index);
+  node.hold_write.reset();
+  node.daemon->read_holds(now, {node.hold_files[0], node.hold_files[1]});
+  if (!saved_table.empty()) CHECK(node.daemon->restore(saved_table).has_value());
   node.ring.reset();
   node.operational = false;
   form({index});
+}
+
+void Cluster::set_wall_clock(std::size_t node) {
+  daemon(node).set_wall_clock(now,
+                              std::chrono::floor<base::WallTime>(now.boot) + clock_errors[node]);
+}
+
+bool Cluster::finish_hold_write(std::size_t index) {
+  Node& node = nodes_[index];
+  const std::optional<HoldWrite> write = std::exchange(node.hold_write, std::nullopt);
+  if (!write) return false;
+  base::Buffer& file = node.hold_files.at(write->file);
+  file.resize(std::max(file.size(), write->offset + write->bytes.size()));
+  std::ranges::copy(write->bytes, file.begin() + static_cast<std::ptrdiff_t>(write->offset));
+  node.daemon->handle_holds_written(now);
+  return true;
+}
+
+base::Buffer Cluster::stop(std::size_t index) {
+  Node& node = nodes_[index];
+  break_ring(index);
+  node.daemon->finish();
+  while (const auto write = node.daemon->poll_record_write()) {
+    node.record = write->record;
+    node.daemon->handle_record_written(now, write->id, true);
+  }
+  base::Buffer saved = node.daemon->replica().save().value();
+  kill(index);
+  return saved;
 }
 
 void Cluster::kill(std::size_t index) {
@@ -218,6 +252,7 @@ void Cluster::form_all() {
 }
 
 void Cluster::form(const std::vector<std::size_t>& indices) {
+  if (indices.empty()) return;
   evs::Configuration regular;
   for (const std::size_t index : indices) regular.members.push_back(nodes_[index].self);
   std::sort(regular.members.begin(), regular.members.end());
@@ -350,6 +385,11 @@ bool Cluster::turn(std::size_t index) {
     node.record = write->record;
     node.daemon->handle_record_written(now, write->id, true);
   }
+  if (auto write = node.daemon->poll_hold_write()) {
+    CHECK(!node.hold_write);
+    node.hold_write = std::move(write);
+  }
+  if (!slow_hold_disks.contains(index)) busy = finish_hold_write(index) || busy;
   while (const auto output = node.daemon->poll_output()) {
     const auto client = std::find_if(clients_.begin(), clients_.end(), [&](const auto& one) {
       return one->connection() == output->connection;

@@ -2,6 +2,7 @@
 // order, and configurations change when the test says so. Time moves when the test says so.
 #pragma once
 
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -134,7 +135,10 @@ class Cluster {
 
   // Starts a node's daemon, anew if it ran: with the record that it wrote last and another
   // incarnation.
-  void start(std::size_t node);
+  void start(std::size_t node, base::Bytes saved_table = {});
+
+  // Stops the daemon in order, and returns the table that it saves.
+  base::Buffer stop(std::size_t node);
 
   // Starts all daemons anew, with so few looks for deadlocks in one command.
   void limit_looks(std::size_t looks);
@@ -184,6 +188,18 @@ class Cluster {
   // Records are written while this is true.
   bool disks_write = true;
 
+  // At these nodes, a write of minimum holds ends only with finish_hold_write().
+  std::set<std::size_t> slow_hold_disks;
+  bool finish_hold_write(std::size_t node);
+  base::Buffer& hold_file(std::size_t node, std::size_t file) {
+    return nodes_.at(node).hold_files.at(file);
+  }
+
+  // A daemon reads its wall clock when it starts, and in set_wall_clock(). A clock without an error
+  // shows the boot time.
+  std::map<std::size_t, base::WallTime> clock_errors;
+  void set_wall_clock(std::size_t node);
+
   // With less room than a chunk needs, a load does not finish.
   std::size_t send_room = evs::Config().send_queue_bytes_max;
 
@@ -200,6 +216,8 @@ class Cluster {
     std::unique_ptr<Daemon> daemon;
     base::Processor self;
     std::optional<Record> record;
+    std::array<base::Buffer, kHoldFiles> hold_files;
+    std::optional<HoldWrite> hold_write;
     std::optional<evs::Configuration> ring;
     bool operational = false;
     Instant last_token;

@@ -149,6 +149,13 @@ class NodeChecks : public Checks {
                " failed, so lockd may be unable to restart",
            "free some space or repair that disk; the node's log has the cause", node.id);
     }
+    if (find_counter(counters, "disk_holds_failing")) {
+      warn("disk",
+           named(node.id) +
+               " cannot store minimum holds; scheduled jobs start only while a "
+               "majority can",
+           "repair that disk; the node's log has the cause", node.id);
+    }
     const std::chrono::microseconds sync(
         find_counter(counters, "disk_sync_microseconds").value_or(0));
     if (sync > node.facts.lease / 4) {

@@ -168,7 +168,8 @@ class Acquisition {
             "{} is held only by the background processes of an earlier run: {}, pid {} on {}. "
             "Wait for them to exit, or send SIGTERM to that pid to end them",
             printable(wanted_.name), program_text(holder->command, holder->identity), holder->pid,
-            machine_text(holder->node, holder->identity))};
+            machine_text(holder->node, holder->identity)),
+        0, kHeldByBackground};
   }
 
   void check_failures() {

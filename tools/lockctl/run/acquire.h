@@ -15,6 +15,9 @@
 
 namespace tools::lockctl {
 
+// The reason of a failure if only the background processes of an earlier run hold the lock.
+inline constexpr const char* kHeldByBackground = "background_processes";
+
 struct Wanted {
   std::string socket;
   std::string lockspace;  // Empty: "default".

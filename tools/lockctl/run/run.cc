@@ -56,47 +56,47 @@ RunReport report_of(const Ran& ran) {
   return report;
 }
 
-// The hold must exist before the command starts, or a crash would let the job run twice. The
-// session cannot take it back, so the command is checked first.
-base::Result<void, Failure> set_minimum_hold(const RunOptions& options, Held& held,
-                                             const std::string& socket) {
+// The hold must be stored before the command starts, or a crash would let the job run twice. A
+// command that cannot start gets none. Without --return-at-once, a lock that can have no hold is
+// merely kept by lockctl. Returns whether there is a hold.
+base::Result<bool, Failure> set_minimum_hold(const RunOptions& options, Held& held) {
+  const bool is_required = options.return_at_once;
   if (const int error = predict_exec_error(options.command[0])) {
-    lock_release(held.client.get(), &held.grant);
+    if (!is_required) return false;
     const StartFailure failure = exec_failure(options.command[0], error);
     return base::error(Failure{failure.exit_code, failure.reason});
   }
-  const auto time = std::chrono::ceil<std::chrono::milliseconds>(*options.hold_at_least);
-  const int error = lock_keep(held.client.get(), &held.grant, static_cast<unsigned>(time.count()));
-  if (error != 0) return base::error(failure_of(error, held.client.get(), socket));
-  return {};
-}
-
-// Without --return-at-once, lockctl sets only a hold that it can end again. A shared lock or a
-// limit allows none, and lockctl then merely keeps the lock.
-bool set_hold_if_possible(const RunOptions& options, Held& held) {
   const auto time = std::chrono::ceil<std::chrono::milliseconds>(*options.hold_at_least).count();
-  if (time == 0 || time > LOCK_KEEP_MS_MAX || predict_exec_error(options.command[0]) != 0)
-    return false;
-  return held.client->client.end_own_holds(held.grant) == 0 &&
-         lock_keep(held.client.get(), &held.grant, static_cast<unsigned>(time)) == 0;
+  if (!is_required && time > LOCK_KEEP_MS_MAX) return false;
+  const int error = lock_keep(held.client.get(), &held.grant, static_cast<unsigned>(time));
+  if (error == 0) return true;
+  if (!is_required && (error == LOCK_ERROR_INVALID || error == LOCK_ERROR_LIMIT)) return false;
+  Failure failure = liblock::reports::failure_of_hold(error, held.client.get(), held.socket);
+  failure.message.insert(0, "the command did not start: ");
+  return base::error(failure);
 }
 
 // Runs the command, and gives the lock back when it is due.
 base::Result<RunReport, Failure> run_under(const RunOptions& options, const Wanted& wanted,
                                            const Service& service, Held held, bool to_tell) {
   const bool keeps_lock = options.hold_at_least && !options.return_at_once;
-  const bool has_hold = keeps_lock && set_hold_if_possible(options, held);
+  const auto hold = options.hold_at_least ? set_minimum_hold(options, held) : false;
+  if (!hold) {
+    if (!options.recovery) lock_release(held.client.get(), &held.grant);
+    return base::error(hold.error());
+  }
+  const bool has_hold = keeps_lock && *hold;
   const base::Duration granted = base::read_clock(CLOCK_BOOTTIME);
   // The daemon's word is awaited, so that who comes next finds the lock free. The work is done
   // either way.
-  const auto release = [&] {
-    if (has_hold) held.client->client.end_own_holds(held.grant);
+  const auto release = [&](bool ends_hold) {
+    if (has_hold && ends_hold) held.client->client.end_own_holds(held.grant);
     lock_release(held.client.get(), &held.grant);
   };
   Wrapped wrapped(options, service, held, to_tell);
   const auto ran = wrapped.run();
   if (!ran) {
-    if (!options.recovery) release();
+    if (!options.recovery) release(true);
     Failure failure = ran.error();
     if (options.return_at_once)
       failure.message += ". The minimum hold was already set; \"lockctl revoke\" ends it";
@@ -112,12 +112,10 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, const Want
     signal = wrapped.keep(granted + *options.hold_at_least, has_hold);
     const std::string revocation = held.revocation();
     const bool lost = lock_is_held(held.client.get(), &held.grant) != 1 || !revocation.empty();
-    if (lost && to_tell) {
-      tell(options.name,
-           loss_text(revocation) +
-               " after the command had exited but before --hold-at-least had "
-               "elapsed; the job may run again elsewhere" +
-               (has_hold && revocation.empty() ? " if the cluster has started cold" : ""));
+    if (lost && to_tell && (!has_hold || !revocation.empty())) {
+      tell(options.name, loss_text(revocation) +
+                             " after the command had exited but before --hold-at-least had "
+                             "elapsed; the job may run again elsewhere");
     }
   }
   RunReport report = report_of(*ran);
@@ -136,7 +134,9 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, const Want
     std::ignore = held.client.release();
     report.abandons_lock = true;
   } else {
-    release();
+    // A reboot sends SIGTERM and SIGHUP, and the job must not run again because of it.
+    const bool was_asked_to_end = ran->asked_to_end || signal != 0;
+    release(!was_asked_to_end || ran->was_cancelled || is_from_keyboard(signal));
   }
   if (signal != 0) {
     die_of(signal, getpid());
@@ -176,15 +176,12 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
     if (failure.exit_code == kBusy) {
       failure.exit_code = options.busy_code;
       // That somebody else has it is no error: the exit code tells. A deadlock is one, and so are
-      // background processes, which have no error code.
-      const bool is_usual = failure.error != LOCK_ERROR_DEADLOCK && failure.error != 0;
+      // background processes.
+      const bool is_usual =
+          failure.error != LOCK_ERROR_DEADLOCK && failure.reason != kHeldByBackground;
       if (options.quiet && !json && is_usual) failure.message.clear();
     }
     return base::error(failure);
-  }
-  if (options.return_at_once) {
-    if (const auto set = set_minimum_hold(options, *held, socket); !set)
-      return base::error(set.error());
   }
   const base::Duration waited = base::read_clock(CLOCK_BOOTTIME) - asked;
   auto report = run_under(options, wanted, service, std::move(*held), !json);

@@ -29,7 +29,8 @@ Exit codes:
    75 the lock is busy, and the command did not run (--busy-code changes this code)
    79 the lock was lost or revoked, and the command was terminated in time
    80 the lock was lost, and a process that the command started was not terminated in time
-   69 no daemon or no quorum; 64 usage, 77 permission, 78 configuration, 70 internal
+   69 no daemon, no quorum, or the disks could not store the period of --hold-at-least
+   64 usage, 77 permission, 78 configuration, 70 internal
   124 the command exceeded --max-time and was terminated
   126 the command cannot be executed; 127 it was not found
   128+N signal N terminated the command

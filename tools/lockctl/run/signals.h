@@ -34,6 +34,11 @@ class SignalState {
   bool ignores_children_ = false;
 };
 
+// Ctrl-C and Ctrl-\ send these.
+inline bool is_from_keyboard(int signal) {
+  return signal == SIGINT || signal == SIGQUIT;
+}
+
 class Signals {
  public:
   // Those that ask us to end.

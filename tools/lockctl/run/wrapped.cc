@@ -79,6 +79,7 @@ base::Result<Ran, Failure> Wrapped::run() {
   ran.timed_out = timed_out_;
   ran.died = (was_interrupted() && ran.exit_code != 0) || (timed_out_ && background_);
   ran.asked_to_end = asked_to_end_ || (!timed_out_ && asks_to_end(news_.exit_code - kSignal));
+  ran.was_cancelled = was_cancelled_ || is_from_keyboard(news_.exit_code - kSignal);
   ran.had_terminal = had_terminal_;
   ran.has_terminal = terminal.is_ours();
   return ran;
@@ -237,6 +238,7 @@ void Wrapped::note(const Signal& signal) {
   if (signal.number == SIGHUP) got_hangup_ = true;
   if (!asks_to_end(signal.number) || signal.number == SIGHUP) return;
   asked_to_end_ = true;
+  if (is_from_keyboard(signal.number)) was_cancelled_ = true;
   if (service_.exists && signal.sender == getppid()) is_stopped_by_systemd_ = true;
   if (running_ && background_ && !options_.until_all_end) background_ended_by_ = signal.number;
 }

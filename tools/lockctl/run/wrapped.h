@@ -30,13 +30,14 @@ struct Ran {
   bool lost = false;       // The lock was lost while the command ran.
   std::string revocation;  // Says who has revoked the lost lock, if anybody has.
   Ending ending;
-  bool frozen = false;        // The command was frozen before it was killed.
-  int exit_code = 0;          // Its own, or 128 + N, if the lock was not lost.
-  bool asked_to_end = false;  // A signal requested termination.
-  bool timed_out = false;     // It was terminated because of --max-time.
-  bool died = false;          // It was interrupted, and did not exit with 0.
-  bool had_terminal = false;  // ^C went only to the command.
-  bool has_terminal = false;  // Such keys reach lockctl again.
+  bool frozen = false;         // The command was frozen before it was killed.
+  int exit_code = 0;           // Its own, or 128 + N, if the lock was not lost.
+  bool asked_to_end = false;   // A signal requested termination.
+  bool was_cancelled = false;  // That signal came from the keyboard.
+  bool timed_out = false;      // It was terminated because of --max-time.
+  bool died = false;           // It was interrupted, and did not exit with 0.
+  bool had_terminal = false;   // ^C went only to the command.
+  bool has_terminal = false;   // Such keys reach lockctl again.
 };
 
 class Wrapped {
@@ -87,6 +88,7 @@ class Wrapped {
   bool loss_is_reported_ = false;
   bool had_terminal_ = false;
   bool asked_to_end_ = false;
+  bool was_cancelled_ = false;
   bool timed_out_ = false;
   bool got_hangup_ = false;
   bool is_stopped_by_systemd_ = false;

@@ -109,6 +109,7 @@ export class Requests {
   onEvent(event: LockState, deadline: Deadline): void {
     const request = this.#byNumber.get(event.lock);
     if (request && event.state === "granted") this.#onGrant(request, event, deadline);
+    else if (request?.phase === "keeping") this.#onKeepResult(request, event);
   }
 
   onPassed(request: Request, result: BarrierResult): void {
@@ -158,6 +159,7 @@ export class Requests {
 
   #onResult(request: Request, operation: Operation, result: LockState, deadline: Deadline): void {
     const { call } = request;
+    if (operation.op === "keep") return this.#onKeepResult(request, result);
     // The client has checked the arguments of these operations.
     if (result.error === "invalid" && (hasValue(operation) || operation.op === "withdraw"))
       return call.end(unknownRequestError(result.message ?? result.error));
@@ -167,8 +169,6 @@ export class Requests {
     switch (result.state) {
       case "granted":
         return this.#onGrant(request, result, deadline);
-      case "kept":
-        return this.#handOver(request);
       case "waiting":
         request.phase = "waiting";
         this.#outbox.remove(request);
@@ -191,6 +191,20 @@ export class Requests {
         return request.resolve("again");
       default:
         throw new ForeignResponse(200);
+    }
+  }
+
+  // A minimum hold waits until a majority has stored it.
+  #onKeepResult(request: Request, { state, error, message }: LockState): void {
+    if (error) return request.call.end(new RinglockError(error, message ?? error));
+    if (state === "kept") {
+      this.#listening.delete(request);
+      this.#handOver(request);
+    } else if (state === "waiting") {
+      this.#outbox.remove(request);
+      this.#listening.add(request);
+    } else {
+      throw new ForeignResponse(200);
     }
   }
 
@@ -233,7 +247,7 @@ export class Requests {
         this.#handOver(request);
       }
     }
-    if (wanted && this.#listening.delete(request)) request.lock?.signalWanted();
+    if (wanted && request.phase === "held" && this.#listening.delete(request)) request.lock?.signalWanted();
   }
 
   #handOver(request: Request): void {

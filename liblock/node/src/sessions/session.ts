@@ -186,9 +186,10 @@ export class Session {
     timeoutMs: number,
   ): Promise<void> {
     const batch = this.#requests.nextBatch();
+    const keeps = batch.entries.some(([, { op }]) => op === "keep");
     const { results = [] } = await this.#connection.send(server, {
       method: "POST",
-      path: `${address.path}/operations`,
+      path: `${address.path}/operations${keeps ? "?keep=async" : ""}`,
       headers: address.headers,
       body: batch.body,
       timeoutMs,

@@ -186,6 +186,38 @@ TEST_CASE("once skips a job only for a program or a minimum hold") {
   CHECK(rig.operate(1, lock(5, "b", Wait::once)).state == Reported::busy);
 }
 
+TEST_CASE("a keep waits for the disks, or reports their outcome in an event") {
+  HttpRig rig;
+  rig.cluster.slow_hold_disks = {0, 1, 2};
+  for (const std::uint64_t number : {1U, 2U})
+    REQUIRE(rig.operate(1, lock(number, std::to_string(number))).state == Reported::granted);
+  Client& waiting = rig.send(1, protocol::HttpOperate{{1, rig.key}, {}, {keep(1)}});
+  HttpOperation async = keep(2);
+  async.kind = HttpOperation::Kind::keep_async;
+  CHECK(rig.operate(1, async).state == Reported::waiting);
+  Client& poll = rig.poll(2);
+  CHECK_FALSE(waiting.next<HttpAnswer>());
+  CHECK_FALSE(poll.next<HttpAnswer>());
+
+  HttpError error = HttpError::none;
+  SUBCASE("they store it") {
+    rig.cluster.slow_hold_disks.clear();
+  }
+  SUBCASE("they fail") {
+    error = HttpError::unavailable;
+  }
+  for (int second = 0; second < 5; ++second) {
+    rig.send_renewal(0);
+    rig.cluster.pass(1s);
+  }
+  const auto events = answer_at(poll).results;
+  REQUIRE(events.size() == 1);
+  for (const auto& result : {answer_at(waiting).results.at(0), events[0], rig.operate(0, async)}) {
+    CHECK(result.error == error);
+    CHECK((error != HttpError::none || result.state == Reported::kept));
+  }
+}
+
 TEST_CASE("a failed operation does not affect the rest of its batch") {
   HttpRig rig;
   rig.cluster.set_rules(

@@ -20,7 +20,9 @@ struct Holder {
 };
 
 struct LeaseRig {
-  explicit LeaseRig(base::Duration first_limit = 15s) : cluster(3), limit(first_limit) {
+  explicit LeaseRig(base::Duration first_limit = 15s, Format reads = kNewestFormat,
+                    std::uint64_t token_range = ReplicaConfig().token_range)
+      : cluster(3, false, reads, token_range), limit(first_limit) {
     cluster.configure = [this](std::size_t, ReplicaConfig& config) { config.lease_limit = limit; };
     restart_all();
     cluster.pass(100ms);

@@ -9,7 +9,9 @@ namespace {
 
 Status keep_for(Bench& bench, Client& client, const Reply& lock, std::uint32_t milliseconds) {
   const KeepLock keep{client.request(client.next++), lock.request, milliseconds};
-  return only<Replied>(bench.apply(client.at, keep)).at(0).reply.status;
+  const Status status = only<Replied>(bench.apply(client.at, keep)).at(0).reply.status;
+  if (status != Status::storing) return status;
+  return Bench::reply(bench.apply(kOne, HoldsStored{bench.state.hold_storage().version()})).status;
 }
 
 TEST_CASE("a minimum hold goes before waiters, and each interval counts once") {

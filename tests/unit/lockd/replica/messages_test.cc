@@ -129,7 +129,11 @@ std::vector<RingMessage> one_of_each() {
       {sample_ring(9), Ready{id, 55}},
       {sample_ring(9), DigestVote{4, 55}},
       {sample_ring(9), Raise{1000}},
-      {sample_ring(9), Raised{1000}}};
+      {sample_ring(9), Raised{1000}},
+      {sample_ring(9), HoldClaim{7}},
+      {sample_ring(9), CollectHolds{}},
+      {sample_ring(9), StoredHoldTimes{{{SessionId{4}, 500}}, true}},
+      {sample_ring(9), HoldTimes{{{SessionId{4}, 500}, {SessionId{6}, 0}}}}};
 }
 
 TEST_CASE("each message comes back from its bytes") {

@@ -150,7 +150,11 @@ TEST_CASE("a repeated keep begins one minimum hold [safety rule 98]") {
   bench.operate(lock(1, "a"));
   bench.operate(lock(2, "a"));
   CHECK(bench.operate(keep(2)) == Status::no_such_lock);
-  CHECK(bench.operate(keep(1)) == Status::done);
+  bench.use(kNewestFormat);
+  CHECK(bench.operate(keep(1)) == Status::storing);
+  CHECK(bench.operate(keep(1)) == Status::storing);
+  REQUIRE(bench.reload());
+  bench.apply(kOne, HoldsStored{bench.state.hold_storage().version()});
   CHECK(bench.operate(keep(1)) == Status::done);
   CHECK(bench.state.minimum_holds().all().size() == 1);
 }

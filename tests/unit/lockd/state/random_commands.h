@@ -51,6 +51,11 @@ class RandomCommands {
       const auto [id, hold] = one_of(state.minimum_holds().all());
       return {any_daemon(), HoldTick{id, hold.milliseconds_left}};
     }
+    if (!state.hold_storage().waits().empty() && random_.chance(1, 20)) {
+      const std::uint64_t version = one_of(state.hold_storage().waits()).first;
+      if (random_.chance(1, 2)) return {any_daemon(), HoldsOverdue{version}};
+      return {any_daemon(), HoldsStored{version}};
+    }
     if (random_.chance(1, 20)) return {any_daemon(), NodePresent{random_.below(8) / 7}};
     if (random_.chance(1, 8)) return of_daemons(state, *one_of(clients));
     const Session& session = *one_of(clients);

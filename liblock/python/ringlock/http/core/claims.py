@@ -41,6 +41,10 @@ class Claim:
     def is_withdrawing(self) -> bool:
         return bool(self.operation["op"] == "withdraw")
 
+    @property
+    def is_keeping(self) -> bool:
+        return bool(self.operation["op"] == "keep") and not self.is_kept and not self.failure
+
 
 Batch = list[tuple[Claim, Reply]]
 
@@ -51,14 +55,20 @@ class Result(typing.NamedTuple):
     failure: Failure | None = None
 
 
+def result_of(result: Reply) -> Result:
+    """Reads the result of an operation, or an event."""
+    if "error" in result:
+        return Result("failed", failure=failure_in(result))
+    state = field(result, "state", str)
+    return Result(state, token_of(result) if state == "granted" else 0)
+
+
 def results_of(batch: Batch, reply: Reply) -> list[Result]:
     """Raises Failure unless the reply answers exactly this batch."""
     results = field(reply, "results", list)
     if [field(result, "lock", int) for result in results] != [claim.number for claim, _ in batch]:
         raise foreign()
-    return [Result("failed", failure=failure_in(result)) if "error" in result
-            else Result("granted", token_of(result)) if field(result, "state", str) == "granted"
-            else Result(result["state"]) for result in results]
+    return [result_of(result) for result in results]
 
 
 class Claims:
@@ -124,6 +134,12 @@ class Claims:
                 self.remove(claim)
         return repeats
 
+    def on_event(self, number: int, event: Result) -> None:
+        if event.state == "granted":
+            self.grant(number, event.token)
+        elif (claim := self._numbered.get(number)) and claim.is_keeping:
+            self._apply(claim, event)
+
     def grant(self, number: int, token: int) -> None:
         """Accepts results and events in any order, and any number of times."""
         if (claim := self._numbered.get(number)) and not claim.token and not claim.is_releasing:
@@ -138,10 +154,11 @@ class Claims:
             self.grant(claim.number, result.token)
         elif result.state == "kept":
             claim.is_kept = True
-        elif claim.token and claim.operation["op"] != "keep":
+            self.waiting.discard(claim)
+        elif claim.token and not claim.is_keeping:
             pass  # An event has overtaken this result.
         elif result.state == "waiting":
-            claim.is_queued = True
+            claim.is_queued = not claim.token  # Otherwise its minimum hold waits for the disks.
             self.waiting.add(claim)
         elif result.state == "released" and claim.is_withdrawing:
             claim.is_confirmed = True

@@ -1,13 +1,14 @@
-"""Polls for the grants of waiting requests, by rule 6 of docs/reference/http-sessions.md."""
+"""Polls for the outcomes of waiting requests, by rule 6 of docs/reference/http-sessions.md."""
 
 from __future__ import annotations
 
 import math
 
 from .channel import Channel
+from .claims import Result, result_of
 from .exchanges import Exchange
 from .failover import RETRY_INTERVAL, attempt_timeout
-from .failures import Failure, field, token_of
+from .failures import Failure, field
 
 _TIMEOUT = 25.0  # A server answers within 10 s.
 _EVENT_ALLOWANCE = 0.25  # An event that a renewal has announced may take this long to arrive.
@@ -20,15 +21,15 @@ class Poller:
         self._after = self._failures = 0
         self._not_before, self._restart = -math.inf, math.inf
 
-    def receive(self, now: float) -> list[tuple[int, int]]:
-        """Returns the number and the token of each request that was granted."""
+    def receive(self, now: float) -> list[tuple[int, Result]]:
+        """Returns each event with the number of its request."""
         channel, exchange = self._channel, self._exchange
         if exchange is None or exchange.outcome is None:
             return []
         self.cancel()
         try:
             events = field(channel.reply_to(exchange, now), "events", list)
-            grants = [(field(event, "lock", int), token_of(event)) for event in events if field(event, "state", str) == "granted"]
+            results = [(field(event, "lock", int), result_of(event)) for event in events]
             after = max([self._after, *(field(event, "number", int) for event in events)])
         except Failure:
             channel.servers.leave(exchange.server, now)
@@ -38,7 +39,7 @@ class Poller:
         if after == self._after:
             self._not_before = exchange.sent + RETRY_INTERVAL
         self._after, self._failures = after, 0
-        return grants
+        return results
 
     def check(self, last_event: int, now: float) -> None:
         """Restarts a poll at a server that the client has left, or one that does not deliver this event."""

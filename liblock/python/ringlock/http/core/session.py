@@ -61,8 +61,8 @@ class Session:
             if not self.claims.all and not self._was_used:
                 self.lease.end(now)
             self._was_used = False
-        for number, token in self._poller.receive(now):
-            self.claims.grant(number, token)
+        for number, event in self._poller.receive(now):
+            self.claims.on_event(number, event)
         self.outcomes.receive(now)
         if (exchange := self._exchange) and exchange.outcome is not None:
             self._exchange = None
@@ -159,7 +159,8 @@ class Session:
                 self._batch, body = self.claims.next_batch()
             else:
                 body = {"label": self._terms.label, **({"lease_ms": self._terms.lease_ms} if self._terms.lease_ms else {})}
-            self._exchange = channel.send(attempts.server(now), "POST", "/operations", now, attempts.timeout(), body)
+            route = "/operations?keep=async" if any(claim.is_keeping for claim, _ in self._batch) else "/operations"
+            self._exchange = channel.send(attempts.server(now), "POST", route, now, attempts.timeout(), body)
         return math.inf
 
     def _close(self, now: float) -> None:

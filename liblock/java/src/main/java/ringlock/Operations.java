@@ -110,7 +110,9 @@ final class Operations {
       bytes += Names.bytes(operation);
       batch.add(new Sent(request, request.isReleasing()));
     }
-    Request message = session.request("POST", "/operations", body.toString());
+    boolean keeps = batch.stream().anyMatch(sent -> sent.request().isKeeping());
+    String route = keeps ? "/operations?keep=async" : "/operations";
+    Request message = session.request("POST", route, body.toString());
     post.start(
         (server, timeout) -> new Exchange(client, server, message, timeout),
         this::onResults,

@@ -45,6 +45,8 @@ final class SessionHold extends SessionRequest implements Hold {
       onAnswer(status);
     } else if (state == State.KEEPING && status.state().equals("kept")) {
       handOver();
+    } else if (state == State.KEEPING && status.state().equals("waiting")) {
+      session.events.start(); // An event follows when a majority has stored the minimum hold.
     } else if (state == State.KEEPING && !status.state().equals("granted")) {
       call.onRefused(RinglockException.lost());
     }

@@ -59,6 +59,10 @@ abstract class SessionRequest {
     session.events.subscribe(this);
   }
 
+  final boolean isKeeping() {
+    return state == State.KEEPING;
+  }
+
   final boolean isReleasing() {
     return state == State.RELEASING;
   }
