@@ -24,7 +24,7 @@ SIMULATOR_SAMPLE = {
     "missed_grant_loses_notes", "orphans_lost_in_restart", "forwarder_end_frees_locks", "hold_ends_early",
     "cached_locks_outrun_clock", "recovery_sees_only_ring", "orphan_waits_for_node_lease", "limit_not_recorded",
     "revoke_frees_at_once", "revoked_session_renewed", "http_wait_from_install", "http_event_forgotten",
-    "http_promise_ignores_slew", "client_timer_past_deadline",
+    "http_promise_ignores_slew", "client_timer_past_deadline", "restored_hold_passes_gate",
 }
 
 # The same holds for these, and the simulator must report them as a violation of this property.
@@ -47,6 +47,8 @@ CHECKERS = {
     "silent_member_counts_as_heard": "group LOSS", "copies_ended_peer_is_no_gap": "group SILENT",
     "copies_end_without_proof": "group PROOF", "copies_whole_awaits_own_generation": "group WAITS",
     "copies_joiners_unlisted": "group KEPT",
+    "hold_stored_by_one_disk": "KEPT", "stale_holds_stay_stored": "KEPT", "first_hold_log_counts": "KEPT",
+    "hold_clock_runs_backwards": "KEPT", "members_change_before_holds": "KEPT",
     "losses_in_one_step": "STEP",
     "every_epoch_visits_waiters": "STEP", "deliveries_without_budget": "STEP", "close_visits_all_sessions": "STEP",
 }

@@ -36,14 +36,20 @@ void HoldChecker::ended_by_request(base::SessionId hold, dlm::LockName request) 
   known->second.ended_by = request;
 }
 
-void HoldChecker::answered(dlm::LockName request, bool is_stored,
+bool HoldChecker::answered(dlm::LockName request, bool is_stored,
                            const std::set<base::SessionId>& holds) {
+  bool is_new = false;
   for (auto& [id, hold] : holds_) {
-    if (hold.ended_by == request && is_stored) hold.must_be_gone = true;
+    if (hold.ended_by == request && is_stored) is_new |= !std::exchange(hold.must_be_gone, true);
     if (hold.request != request) continue;
-    (is_stored ? hold.is_confirmed : hold.may_be_gone) = true;
-    if (!is_stored && holds.contains(id)) report(hold_text(id) + " stays, although it was refused");
+    if (is_stored) {
+      is_new |= !std::exchange(hold.is_confirmed, true);
+    } else {
+      hold.may_be_gone = true;
+      if (holds.contains(id)) report(hold_text(id) + " stays, although it was refused");
+    }
   }
+  return is_new;
 }
 
 void HoldChecker::expired(TrueTime now, base::SessionId hold) {
@@ -52,12 +58,12 @@ void HoldChecker::expired(TrueTime now, base::SessionId hold) {
   if (judges_time_ && now < known->second.earliest) report(hold_text(hold) + " ends early");
 }
 
-void HoldChecker::restores(TrueTime now, const std::vector<Returner>& members,
+void HoldChecker::restores(TrueTime now, const std::vector<Voter>& members,
                            std::uint32_t votes_in_all) {
   for (auto& [id, hold] : holds_) {
     std::uint32_t undamaged_votes = 0;
     bool has_true_clock = false;
-    for (const Returner& member : members) {
+    for (const Voter& member : members) {
       if (member.damaged < hold.began) undamaged_votes += member.votes;
       if (!member.stored.contains(id)) continue;
       has_true_clock |= member.clock_ahead < hold.began;
@@ -65,7 +71,7 @@ void HoldChecker::restores(TrueTime now, const std::vector<Returner>& members,
         hold.latest = std::max(hold.latest, now + hold.length * 101 / 100 - without_quorum_);
     }
     const bool is_stored =
-        std::ranges::any_of(members, [&](const Returner& one) { return one.stored.contains(id); });
+        std::ranges::any_of(members, [&](const Voter& one) { return one.stored.contains(id); });
     if (is_stored && !has_true_clock) hold.earliest = {};
     if (2 * undamaged_votes <= votes_in_all) {
       hold.may_be_gone = true;
@@ -76,15 +82,36 @@ void HoldChecker::restores(TrueTime now, const std::vector<Returner>& members,
   }
 }
 
+bool HoldChecker::must_still_exist(const Hold& hold, TrueTime now) const {
+  return judges_time_ && hold.is_confirmed && !hold.may_be_gone && now < hold.earliest;
+}
+
 void HoldChecker::has(TrueTime now, const std::set<base::SessionId>& holds) {
   for (const auto& [id, hold] : holds_) {
     if (!holds.contains(id)) {
-      if (judges_time_ && hold.is_confirmed && !hold.may_be_gone && now < hold.earliest)
-        report(hold_text(id) + " was confirmed, but is lost");
+      if (must_still_exist(hold, now)) report(hold_text(id) + " was confirmed, but is lost");
     } else if (hold.must_be_gone) {
       report(hold_text(id) + " is back, although its end was confirmed");
     } else if (judges_time_ && now > hold.latest + without_quorum_ + kTimeToOrder) {
       report(hold_text(id) + " ends late");
+    }
+  }
+}
+
+// If the power failed now, no majority could be without the news.
+void HoldChecker::disks_have(TrueTime now, const std::vector<Voter>& members,
+                             std::uint32_t votes_in_all) {
+  for (const auto& [id, hold] : holds_) {
+    const bool must_exist = must_still_exist(hold, now);
+    if (!must_exist && !hold.must_be_gone) continue;
+    std::uint32_t outdated_votes = 0;
+    for (const Voter& member : members) {
+      if (member.damaged < hold.began && member.stored.contains(id) != must_exist)
+        outdated_votes += member.votes;
+    }
+    if (2 * outdated_votes >= votes_in_all) {
+      report(std::format("the {} of {} was confirmed, but no majority has stored it",
+                         must_exist ? "beginning" : "end", hold_text(id)));
     }
   }
 }

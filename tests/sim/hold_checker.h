@@ -15,8 +15,8 @@ namespace sim {
 
 class HoldChecker {
  public:
-  // A member of a ring that restores the holds. The times say when something last happened to it.
-  struct Returner {
+  // A member and its disk. The times say when something last happened to it.
+  struct Voter {
     std::uint32_t votes = 0;
     std::set<base::SessionId> stored;
     TrueTime damaged = TrueTime::min();
@@ -30,14 +30,19 @@ class HoldChecker {
   // These may be repeated, because each node applies the command.
   void began(TrueTime now, base::SessionId hold, dlm::LockName request, base::Duration length);
   void ended_by_request(base::SessionId hold, dlm::LockName request);
-  void answered(dlm::LockName request, bool is_stored, const std::set<base::SessionId>& holds);
   void expired(TrueTime now, base::SessionId hold);
 
+  // Returns whether the answer promises something new.
+  bool answered(dlm::LockName request, bool is_stored, const std::set<base::SessionId>& holds);
+
   // The ring begins an epoch whose table has to be restored.
-  void restores(TrueTime now, const std::vector<Returner>& members, std::uint32_t votes_in_all);
+  void restores(TrueTime now, const std::vector<Voter>& members, std::uint32_t votes_in_all);
 
   // A table of the newest epoch has these holds, and is not being restored.
   void has(TrueTime now, const std::set<base::SessionId>& holds);
+
+  // A request has been answered, or the members have changed. Lost disks are not listed.
+  void disks_have(TrueTime now, const std::vector<Voter>& members, std::uint32_t votes_in_all);
 
   // The disks are rolled back, or a majority of them is given up.
   void promise_nothing();
@@ -60,6 +65,8 @@ class HoldChecker {
     std::optional<dlm::LockName> ended_by{};
     bool must_be_gone = false;
   };
+
+  bool must_still_exist(const Hold& hold, TrueTime now) const;
 
   bool judges_time_;
   base::Duration without_quorum_{0};

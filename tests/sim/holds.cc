@@ -25,6 +25,12 @@ std::set<base::SessionId> holds_on(const Disk& disk) {
   return std::views::keys(log.holds()) | std::ranges::to<std::set>();
 }
 
+HoldChecker::Voter voter_with(const Disk& disk, base::NodeId node, const lockd::MemberSet& set) {
+  const lockd::Disk voter{node, disk.record()->store};
+  return {votes_of(set, {&voter, 1}), holds_on(disk), disk.holds_damaged, disk.clock_ahead,
+          disk.clock_back};
+}
+
 }  // namespace
 
 void World::on_hold_write(std::size_t node, std::uint64_t number) {
@@ -37,13 +43,15 @@ void World::on_hold_write(std::size_t node, std::uint64_t number) {
   queue_.push(now_ + takes, Happening::holds_written, node, number);
 }
 
-// Some failures outlast the wait of a request.
+// Some failures outlast the wait of a request. A change of members matters if one disk is outdated.
 void World::end_hold_write(std::size_t node, std::uint64_t number) {
   constexpr Duration kRetryPause = milliseconds(200);
   Duration& fails_until = holds_fail_until_[node];
   if (options_.disk_errors && now_ >= fails_until && holds_random_.chance(1, 12))
     fails_until = now_ + holds_random_.between(milliseconds(1), milliseconds(8000));
-  if (healed_ || now_ >= fails_until) {
+  const bool is_broken = options_.workload == Workload::holds &&
+                         options_.change_every > Duration(0) && node == options_.seed % 4;
+  if (healed_ || (now_ >= fails_until && !is_broken)) {
     machines_[node]->holds_written(now_, number);
   } else if (machines_[node]->holds_failed(number)) {
     coverage_.add("holds.write_failed");
@@ -84,14 +92,22 @@ void World::note_restoration(const std::vector<base::Processor>& members,
   const bool continues = table != nullptr && table->hold_storage().is_restoring();
   const bool restores = !activate.donor || activate.is_restart || continues;
   if (!restores || !restoring_epochs_.insert(epoch).second) return;
-  std::vector<HoldChecker::Returner> returners;
+  std::vector<HoldChecker::Voter> voters;
   for (const base::Processor& member : members) {
     const Disk& disk = machines_[base::value(member.node) - 1]->disk();
-    const lockd::Disk voter{member.node, disk.record()->store};
-    returners.push_back({votes_of(activate.set, {&voter, 1}), holds_on(disk), disk.holds_damaged,
-                         disk.clock_ahead, disk.clock_back});
+    voters.push_back(voter_with(disk, member.node, activate.set));
   }
-  hold_checker_.restores(now_, returners, votes_of(activate.set));
+  hold_checker_.restores(now_, voters, votes_of(activate.set));
+}
+
+void World::check_hold_disks(const lockd::MemberSet& set) {
+  std::vector<HoldChecker::Voter> voters;
+  for (const lockd::Member& member : set.members) {
+    const std::size_t node = base::value(member.id) - 1;
+    if (node < machines_.size() && machines_[node]->disk().record())
+      voters.push_back(voter_with(machines_[node]->disk(), member.id, set));
+  }
+  hold_checker_.disks_have(now_, voters, votes_of(set));
 }
 
 void World::read_hold_changes(const lockd::Command::Body& command, const lockd::State& state,
@@ -121,10 +137,13 @@ void World::read_hold_changes(const lockd::Command::Body& command, const lockd::
 }
 
 void World::read_hold_answers(const lockd::State& state, const lockd::Effects& effects) {
+  const lockd::MemberSet& members = *state.membership()->in_force;
+  bool looks_at_disks = std::exchange(hold_members_, members.id) != members.id;
   const auto answer = [&](base::SessionId session, base::RequestId request, lockd::Status status) {
     if (status == lockd::Status::not_stored) coverage_.add("holds.not_stored");
-    if (status == lockd::Status::done || status == lockd::Status::not_stored)
-      hold_checker_.answered({session, request}, status == lockd::Status::done, holds_in(state));
+    if (status != lockd::Status::done && status != lockd::Status::not_stored) return;
+    looks_at_disks |=
+        hold_checker_.answered({session, request}, status == lockd::Status::done, holds_in(state));
   };
   for (const lockd::Effect& effect : effects) {
     if (const auto* replied = std::get_if<lockd::Replied>(&effect))
@@ -136,6 +155,7 @@ void World::read_hold_answers(const lockd::State& state, const lockd::Effects& e
       if (request.kept) answer(changed->id, lock, request.hold_status);
     }
   }
+  if (looks_at_disks) check_hold_disks(members);
 }
 
 // Only the first node that applies a command shows the present state of the cluster.

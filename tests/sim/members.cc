@@ -173,7 +173,7 @@ void World::change_members() {
   schedule(Happening::member_change, options_.change_every);
   if (options_.format_held && undo_or_confirm_update()) return;
   if (options_.updates && random_.chance(2, 3) && update_one()) return;
-  if (random_.chance(1, 4)) return crash_for_disk();
+  if (random_.chance(1, options_.workload == Workload::holds ? 24 : 4)) return crash_for_disk();
   const auto at = where_members_can_change();
   if (!at) return;
   MemberWish any;

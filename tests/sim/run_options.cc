@@ -608,7 +608,9 @@ RunOptions draw_holds(std::uint64_t seed) {
   base::Random random(seed ^ 0x686f6c6473U);
   RunOptions o;
   do {
-    o = random.chance(1, 8) ? draw_loads(random.u64()) : draw_basis(random);
+    o = random.chance(1, 8)   ? draw_loads(random.u64())
+        : random.chance(1, 5) ? RunOptions::from_seed(random.u64(), Workload::members)
+                              : draw_basis(random);
   } while (o.nodes > 5 || o.clients == 0 || o.poor_clock || !o.traffic.good_clocks || o.limits ||
            o.many_holders > 0 || o.liars || o.core);
   o.seed = seed;
@@ -619,6 +621,12 @@ RunOptions draw_holds(std::uint64_t seed) {
   if (o.clients > 1 && random.chance(1, 2)) o.revoke_every = milliseconds(400);
   if (o.disaster == Disaster::none && random.chance(1, 3)) o.wall_clocks = WallClocks::wrong;
   if (o.restarts.orderly) return o;
+  if (o.change_every > Duration(0) && !o.updates && random.chance(2, 3)) {
+    // The members change only while the cluster is calm.
+    o.change_every = milliseconds(150);
+    o.crash_every = milliseconds(5000);
+    return o;
+  }
   o.crash_every = random.between(milliseconds(600), milliseconds(3000));
   o.blackouts = random.chance(3, 4);
   o.disk_errors |= random.chance(1, 3);

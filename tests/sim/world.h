@@ -216,6 +216,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   bool has_quorum() const;
   void note_restoration(const std::vector<base::Processor>& members,
                         const lockd::Activate& activate, std::uint64_t epoch);
+  void check_hold_disks(const lockd::MemberSet& set);
   void read_hold_changes(const lockd::Command::Body& command, const lockd::State& state,
                          const lockd::Effects& effects, Applied& applied);
   void read_hold_answers(const lockd::State& state, const lockd::Effects& effects);
@@ -408,6 +409,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   HoldChecker hold_checker_{options_.traffic.good_clocks && !options_.poor_clock &&
                             !options_.has_backlogs() && !options_.has_ballast};
   OrderedPlace newest_hold_place_;
+  std::uint64_t hold_members_ = 0;  // The id of the set whose disks were last checked.
   std::set<std::uint64_t> restoring_epochs_;
   base::Random holds_random_{options_.seed ^ 0x686f6c6473U};
   std::map<std::size_t, Duration> holds_fail_until_;  // By machine.
