@@ -4,13 +4,20 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
+
+static long long now_ms(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
+}
 
 static int sync_when_allowed(long call, int fd) {
   const char* path = secure_getenv("SLOW_SYNC_WHILE");
   const char* limit = secure_getenv("SLOW_SYNC_MS");
-  long left_ms = limit != NULL ? strtol(limit, NULL, 10) : LONG_MAX;
-  for (; left_ms > 0 && path != NULL && access(path, F_OK) == 0; left_ms -= 10) usleep(10000);
+  const long long end = limit != NULL ? now_ms() + strtol(limit, NULL, 10) : LLONG_MAX;
+  while (path != NULL && access(path, F_OK) == 0 && now_ms() < end) usleep(10000);
   return (int)syscall(call, fd);
 }
 
