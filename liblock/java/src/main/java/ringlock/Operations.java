@@ -92,6 +92,7 @@ final class Operations {
     var body =
         new StringJoiner(",", "{\"acknowledged\":" + acknowledged + ",\"operations\":[", "]}");
     int sizeMax = BATCH_MAX;
+    boolean keeps = false;
     for (int bytes = 0; !queue.isEmpty() && bytes < BATCH_BYTES; ) {
       SessionRequest request = queue.getFirst();
       Map<String, Object> fields = new LinkedHashMap<>(request.nextOperation());
@@ -109,8 +110,8 @@ final class Operations {
       body.add(operation);
       bytes += Names.bytes(operation);
       batch.add(new Sent(request, request.isReleasing()));
+      keeps |= request.isKeeping();
     }
-    boolean keeps = batch.stream().anyMatch(sent -> sent.request().isKeeping());
     String route = keeps ? "/operations?keep=async" : "/operations";
     Request message = session.request("POST", route, body.toString());
     post.start(
