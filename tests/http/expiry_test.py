@@ -101,7 +101,7 @@ def test_show_names_each_client_and_revoke_ends_only_that_one(start_clients, sta
 
 
 @pytest.mark.timed
-def test_a_cold_start_waits_for_the_sessions_and_forgets_minimum_holds(start_clients, start_cluster, start_web):
+def test_a_cold_start_waits_for_the_sessions_and_keeps_minimum_holds(start_clients, start_cluster, start_web):
     cluster = start_cluster(3, TIMING)
     web = start_web(cluster)
     holders, waiters = (start_clients(SESSIONS, web.url) for _ in range(2))
@@ -118,7 +118,7 @@ def test_a_cold_start_waits_for_the_sessions_and_forgets_minimum_holds(start_cli
             assert granted >= deadline + MARGIN_MS * MILLISECOND and next_token > token
     expect_all(holders, "error lost", "release")
     for client in holders:
-        assert client.ask("once", f"{client.name} job", 600_000) == "true"
+        assert client.ask("once", f"{client.name} job", 600_000) == "false"
 
 
 @pytest.mark.timed
