@@ -108,7 +108,7 @@ def test_a_background_process_waits_for_a_job_that_has_exited(node):
                *nested(node.socket(1), "a -- echo done")]
     with at_terminal(command) as (process, messages):
         assert "waiting for the lock" in messages.readline()
-        process.terminate()
+        process.send_signal(signal.SIGINT)
         assert "done\n" in messages
 
 
