@@ -23,8 +23,8 @@ type ticket struct {
 
 	// These record what the cluster has reported. None of them is ever reset.
 	queued, granted, storing, kept, notified, released bool
-	token                                     uint64
-	err                                       error
+	token                                              uint64
+	err                                                error
 
 	listening bool
 	removed   bool

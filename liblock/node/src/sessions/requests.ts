@@ -247,7 +247,8 @@ export class Requests {
         this.#handOver(request);
       }
     }
-    if (wanted && request.phase === "held" && this.#listening.delete(request)) request.lock?.signalWanted();
+    if (wanted && request.phase === "held" && this.#listening.delete(request))
+      request.lock?.signalWanted();
   }
 
   #handOver(request: Request): void {
