@@ -18,6 +18,7 @@ final class Notifier {
     signal.raise();
     rehearsal.take().run();
     Threads.tryStart(signal);
+    signal.awaitStart();
   }
 
   synchronized void start() {
@@ -44,7 +45,8 @@ final class Notifier {
   private void run() {
     for (Signal signal = take(); signal != null; signal = take()) {
       try {
-        if (!Threads.tryStart(signal)) {
+        // With a full heap, a worker can die before it has begun its task.
+        if (!Threads.tryStart(signal) || !signal.awaitStart()) {
           signal.run();
         }
       } catch (OutOfMemoryError e) {
