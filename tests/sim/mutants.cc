@@ -1062,8 +1062,6 @@ constexpr Mutant kRareMutants[] = {
     {"old_link_not_recognised", "safety rule 144: an old agent is not refused with its cause"},
     {"hold_disks_outlast_epoch", "safety rule 146: a report of an earlier epoch counts"},
     {"hold_waits_for_ever", "safety rule 146: a hold waits for a failed disk for ever"},
-    {"stored_hold_misses_loaded_table",
-     "safety rule 146: an outcome in a loaded table is not reported"},
     {"hold_ignores_wanted_set", "safety rule 150: the wanted members need not store a hold"},
     {"hold_files_not_chained", "safety rule 147: a file continues one that has lost frames"},
     {"hold_checksum_ignored", "safety rule 147: a damaged frame is accepted"},

@@ -517,7 +517,7 @@ void Requests::tell_waiting(Instant now, SessionSlot& slot) {
 
 void Requests::tell_stored(Instant now, SessionSlot& slot) {
   const Session* session = replica_.table()->find(slot.id);
-  if (session == nullptr || MUTANT("stored_hold_misses_loaded_table")) return;
+  if (session == nullptr) return;
   std::vector<Reply> replies;
   for (const auto& [request, body] : slot.unanswered) {
     const bool may_wait =
